@@ -8,9 +8,7 @@ use time::{OffsetDateTime, PrimitiveDateTime, macros::format_description};
 pub(crate) fn now_ms() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
-        .map_or(0, |elapsed| {
-            i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX)
-        })
+        .map_or(0, |elapsed| i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX))
 }
 
 /// The monotonic clock, which systemd's timers use.
@@ -89,14 +87,8 @@ mod tests {
 
     #[test]
     fn parses_systemd_timestamps() {
-        assert_eq!(
-            from_systemd("Sat 2026-11-21 03:59:59 UTC"),
-            1_795_233_599_000
-        );
-        assert_eq!(
-            from_systemd("Sat 2026-11-21 03:59:59.123456 UTC"),
-            1_795_233_599_000
-        );
+        assert_eq!(from_systemd("Sat 2026-11-21 03:59:59 UTC"), 1_795_233_599_000);
+        assert_eq!(from_systemd("Sat 2026-11-21 03:59:59.123456 UTC"), 1_795_233_599_000);
         assert_eq!(from_systemd(""), 0);
         assert_eq!(from_systemd("n/a"), 0);
         assert_eq!(from_systemd("Sat 2026-11-21 03:59:59 CET"), 0);

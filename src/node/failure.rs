@@ -39,10 +39,7 @@ impl Failed {
     /// Attaches the last lines of a command's output or a unit's journal.
     #[must_use]
     pub(crate) fn output(mut self, text: &str) -> Self {
-        let lines: Vec<&str> = text
-            .lines()
-            .filter(|line| !line.trim().is_empty())
-            .collect();
+        let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         let last = &lines[lines.len().saturating_sub(OUTPUT_LINES)..];
         self.0.output = last.iter().map(|line| (*line).to_owned()).collect();
         self
@@ -59,11 +56,7 @@ impl Failed {
             _ => Kind::Internal,
         };
         let shown = path.display();
-        let failed = Self::new(
-            kind,
-            shown.to_string(),
-            format!("{doing} {shown} failed: {error}"),
-        );
+        let failed = Self::new(kind, shown.to_string(), format!("{doing} {shown} failed: {error}"));
         if kind == Kind::DiskFull {
             let free_mib = crate::disk_space::free_bytes(path) >> 20;
             return failed.hint(format!(
@@ -107,8 +100,8 @@ impl Failed {
             format!("{path} cannot be changed because {owner} depends on its current content"),
         )
         .hint(
-            "Clusters on one host cannot use two different CAs with the same name. Rename one \
-             CA, or use the same CA for both clusters.",
+            "Clusters on one host cannot use two different CAs with the same name. Rename one CA, \
+             or use the same CA for both clusters.",
         )
     }
 
@@ -148,13 +141,9 @@ mod tests {
 
     #[test]
     fn keeps_the_last_lines_of_output() {
-        let text: String = (0..40)
-            .flat_map(|line| [format!("line {line}"), "\n\n".to_owned()])
-            .collect();
-        let output = Failed::new(Kind::UnitFailed, "a.service", "x")
-            .output(&text)
-            .0
-            .output;
+        let text: String =
+            (0..40).flat_map(|line| [format!("line {line}"), "\n\n".to_owned()]).collect();
+        let output = Failed::new(Kind::UnitFailed, "a.service", "x").output(&text).0.output;
         assert_eq!(output.len(), OUTPUT_LINES);
         assert_eq!(output.last().map(String::as_str), Some("line 39"));
     }

@@ -16,13 +16,17 @@ etcd-node, the helper of terraform-provider-etcd on this host
   etcd-node backup NAME [--now]
                            run a backup schedule; with --now, even if another host was elected
   etcd-node delta NAME [--now]
-                           save the changes since a schedule's last delta; with --now, without waiting for other hosts
+                           save the changes since a schedule's last delta; with --now, without \
+                     waiting for other hosts
   etcd-node defragment CONFIGURATION
-                           defragment a member's database, if it is needed and all members are healthy
+                           defragment a member's database, if it is needed and all members are \
+                     healthy
   etcd-node stop CONFIGURATION
                            for systemd: transfer leadership, and stop the member within seconds
-  etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary member
-  etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data aside
+  etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary \
+                     member
+  etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data \
+                     aside
   etcd-node proxy ADDRESS FROM=TO...
                            connect a member to peers that have new addresses, during an apply
   etcd-node serve NONCE    serve the provider on standard input and output
@@ -34,33 +38,16 @@ const USAGE_ERROR: u8 = 64;
 
 enum Command<'a> {
     Status,
-    Backup {
-        name: &'a str,
-        is_forced: bool,
-    },
-    Delta {
-        name: &'a str,
-        is_forced: bool,
-    },
-    Issue {
-        cluster: &'a str,
-        ca: &'a str,
-    },
+    Backup { name: &'a str, is_forced: bool },
+    Delta { name: &'a str, is_forced: bool },
+    Issue { cluster: &'a str, ca: &'a str },
     Proxy(&'a str, Vec<&'a str>),
     Rehearse(&'a str),
     Defragment(&'a str),
     Stop(&'a str),
-    Leave {
-        owner: &'a str,
-        id: &'a str,
-    },
+    Leave { owner: &'a str, id: &'a str },
     Serve(&'a str),
-    Renew {
-        certificate: &'a str,
-        key: &'a str,
-        issuer: &'a str,
-        force: bool,
-    },
+    Renew { certificate: &'a str, key: &'a str, issuer: &'a str, force: bool },
     Version,
     Help,
 }
@@ -69,18 +56,11 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
     match args {
         ["status"] => Ok(Command::Status),
         ["leave", owner, id] => Ok(Command::Leave { owner, id }),
-        ["backup", name] => Ok(Command::Backup {
-            name,
-            is_forced: false,
-        }),
-        ["backup", name, "--now"] => Ok(Command::Backup {
-            name,
-            is_forced: true,
-        }),
-        ["delta", name, options @ ..] if matches!(options, [] | ["--now"]) => Ok(Command::Delta {
-            name,
-            is_forced: !options.is_empty(),
-        }),
+        ["backup", name] => Ok(Command::Backup { name, is_forced: false }),
+        ["backup", name, "--now"] => Ok(Command::Backup { name, is_forced: true }),
+        ["delta", name, options @ ..] if matches!(options, [] | ["--now"]) => {
+            Ok(Command::Delta { name, is_forced: !options.is_empty() })
+        }
         ["issue", "--cluster", cluster, "--ca", ca] => Ok(Command::Issue { cluster, ca }),
         ["proxy", address, routes @ ..] => Ok(Command::Proxy(address, routes.to_vec())),
         ["rehearse", name] => Ok(Command::Rehearse(name)),
@@ -90,9 +70,7 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
         ["renew", options @ ..] => parse_renewal(options),
         ["--version" | "-V"] => Ok(Command::Version),
         ["--help" | "-h" | "help"] | [] => Ok(Command::Help),
-        [first, ..] => Err(format!(
-            "unknown command or wrong number of arguments: {first}"
-        )),
+        [first, ..] => Err(format!("unknown command or wrong number of arguments: {first}")),
     }
 }
 
@@ -110,19 +88,12 @@ fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
             }
             other => return Err(format!("unknown option for renew: {other}")),
         };
-        *value = Some(
-            *rest
-                .next()
-                .ok_or_else(|| format!("{option} requires a file"))?,
-        );
+        *value = Some(*rest.next().ok_or_else(|| format!("{option} requires a file"))?);
     }
     match (certificate, key, issuer) {
-        (Some(certificate), Some(key), Some(issuer)) => Ok(Command::Renew {
-            certificate,
-            key,
-            issuer,
-            force,
-        }),
+        (Some(certificate), Some(key), Some(issuer)) => {
+            Ok(Command::Renew { certificate, key, issuer, force })
+        }
         _ => Err("renew requires --certificate, --key and --issuer".to_owned()),
     }
 }
@@ -139,14 +110,13 @@ fn main() -> ExitCode {
             return ExitCode::from(USAGE_ERROR);
         }
     };
-    let runtime = match tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-    {
-        Ok(runtime) => runtime,
-        Err(error) => return finish(Err(format!("starting the async runtime failed: {error}"))),
-    };
+    let runtime =
+        match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
+            Ok(runtime) => runtime,
+            Err(error) => {
+                return finish(Err(format!("starting the async runtime failed: {error}")));
+            }
+        };
     let result = runtime.block_on(run(command));
     // A thread that still reads standard input must not keep the process alive.
     runtime.shutdown_background();
@@ -155,10 +125,9 @@ fn main() -> ExitCode {
 
 async fn run(command: Command<'_>) -> Result<String, String> {
     match command {
-        Command::Serve(nonce) => node::serve(nonce)
-            .await
-            .map(|()| String::new())
-            .map_err(|error| error.to_string()),
+        Command::Serve(nonce) => {
+            node::serve(nonce).await.map(|()| String::new()).map_err(|error| error.to_string())
+        }
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
         Command::Delta { name, is_forced } => Box::pin(node::save_delta(name, is_forced)).await,
         Command::Issue { cluster, ca } => node::issue(cluster, ca),
@@ -166,12 +135,9 @@ async fn run(command: Command<'_>) -> Result<String, String> {
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
         Command::Stop(configuration) => Box::pin(node::stop(configuration)).await,
         Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,
-        Command::Renew {
-            certificate,
-            key,
-            issuer,
-            force,
-        } => node::renew(certificate, key, issuer, force).await,
+        Command::Renew { certificate, key, issuer, force } => {
+            node::renew(certificate, key, issuer, force).await
+        }
         Command::Status => tokio::task::spawn_blocking(node::status)
             .await
             .unwrap_or_else(|error| Err(error.to_string())),
@@ -220,38 +186,15 @@ mod tests {
 
     #[test]
     fn renew_accepts_only_its_options_in_any_order() {
-        let good = [
-            "renew",
-            "--force",
-            "--key",
-            "k",
-            "--issuer",
-            "i",
-            "--certificate",
-            "c",
-        ];
+        let good = ["renew", "--force", "--key", "k", "--issuer", "i", "--certificate", "c"];
         assert!(matches!(
             parse(&good),
-            Ok(Command::Renew {
-                certificate: "c",
-                key: "k",
-                issuer: "i",
-                force: true
-            })
+            Ok(Command::Renew { certificate: "c", key: "k", issuer: "i", force: true })
         ));
         for bad in [
             &["renew", "--key", "k"][..],
             &["renew", "--key"],
-            &[
-                "renew",
-                "--certificate",
-                "c",
-                "--key",
-                "k",
-                "--issuer",
-                "i",
-                "--fast",
-            ],
+            &["renew", "--certificate", "c", "--key", "k", "--issuer", "i", "--fast"],
             &["serve"],
             &["serve", "a", "b"],
             &["leave", "etcd_cluster/k8s"],

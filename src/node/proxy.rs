@@ -1,4 +1,5 @@
-//! An HTTP CONNECT proxy that leads a member from the previous addresses of its peers to their new ones (ADR 34).
+//! An HTTP CONNECT proxy that leads a member from the previous addresses of its peers to their new
+//! ones (ADR 34).
 //!
 //! TLS is end to end. It connects to nothing but its routes.
 
@@ -59,9 +60,8 @@ async fn connect(member: &mut TcpStream, routes: &Routes) -> io::Result<TcpStrea
     while !request.ends_with(b"\r\n\r\n") && request.len() < MAX_REQUEST_BYTES {
         request.push(member.read_u8().await?);
     }
-    let route = routes
-        .iter()
-        .find(|(from, _)| request.starts_with(format!("CONNECT {from} ").as_bytes()));
+    let route =
+        routes.iter().find(|(from, _)| request.starts_with(format!("CONNECT {from} ").as_bytes()));
     TcpStream::connect(route.ok_or(io::ErrorKind::NotFound)?.1).await
 }
 
@@ -71,24 +71,16 @@ mod tests {
 
     #[tokio::test]
     async fn connects_only_along_its_routes() -> io::Result<()> {
-        let (proxy, peer) = (
-            TcpListener::bind("127.0.0.1:0").await?,
-            TcpListener::bind("127.0.0.1:0").await?,
-        );
+        let (proxy, peer) =
+            (TcpListener::bind("127.0.0.1:0").await?, TcpListener::bind("127.0.0.1:0").await?);
         let (address, new) = (proxy.local_addr()?, peer.local_addr()?.to_string());
-        tokio::spawn(serve(
-            proxy,
-            Arc::new([("old.test:2380".to_owned(), new.clone())].into()),
-        ));
+        tokio::spawn(serve(proxy, Arc::new([("old.test:2380".to_owned(), new.clone())].into())));
         tokio::spawn(async move { peer.accept().await?.0.write_all(b"hello").await });
-        for (target, expected) in [
-            (new.as_str(), "502 Bad Gateway\r\n\r\n"),
-            ("old.test:2380", "200 OK\r\n\r\nhello"),
-        ] {
+        for (target, expected) in
+            [(new.as_str(), "502 Bad Gateway\r\n\r\n"), ("old.test:2380", "200 OK\r\n\r\nhello")]
+        {
             let (mut member, mut response) = (TcpStream::connect(address).await?, String::new());
-            member
-                .write_all(format!("CONNECT {target} HTTP/1.1\r\n\r\n").as_bytes())
-                .await?;
+            member.write_all(format!("CONNECT {target} HTTP/1.1\r\n\r\n").as_bytes()).await?;
             member.read_to_string(&mut response).await?;
             assert_eq!(response, format!("HTTP/1.1 {expected}"));
         }

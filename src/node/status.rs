@@ -34,11 +34,8 @@ fn text(root: &Root) -> Result<String, Failed> {
     }
     for (name, owner) in &ledger.owners {
         let ports: Vec<String> = owner.ports.iter().map(u16::to_string).collect();
-        let ports = if ports.is_empty() {
-            String::new()
-        } else {
-            format!(", ports {}", ports.join(" "))
-        };
+        let ports =
+            if ports.is_empty() { String::new() } else { format!(", ports {}", ports.join(" ")) };
         line(&mut out, &format!("\n{name} (id {}{ports})", owner.id));
         let units: Vec<String> = ledger.units(name).map(str::to_owned).collect();
         for fact in unit::facts(&units)? {
@@ -48,19 +45,13 @@ fn text(root: &Root) -> Result<String, Failed> {
             };
             line(
                 &mut out,
-                &format!(
-                    "  {} {} ({}){next}",
-                    fact.name, fact.active_state, fact.unit_file_state
-                ),
+                &format!("  {} {} ({}){next}", fact.name, fact.active_state, fact.unit_file_state),
             );
         }
         for (path, item) in &owner.items {
             let file = x509::fact(root, path, "");
             if item.kind == ItemKind::File && has_extension(path, "crt") && file.not_after_ms != 0 {
-                line(
-                    &mut out,
-                    &format!("  {path} valid until {}", rfc3339(file.not_after_ms)),
-                );
+                line(&mut out, &format!("  {path} valid until {}", rfc3339(file.not_after_ms)));
             } else if item.kind == ItemKind::Data
                 && Tree::open(&root.at(path)).is_ok_and(|data| data.holds_data())
             {

@@ -20,18 +20,12 @@ pub(crate) struct TestHost {
 impl TestHost {
     pub(crate) fn new() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let host = Self {
-            root: Root::below(directory.path()),
-            _directory: directory,
-        };
+        let host = Self { root: Root::below(directory.path()), _directory: directory };
         for path in BASE_DIRECTORIES {
             fs::create_dir_all(host.root.at(path)).expect("a directory");
         }
         let own = crate::files::record::root_ids();
-        host.write(
-            "/etc/passwd",
-            &format!("root:x:{}:{}::/root:/bin/sh\n", own.uid, own.gid),
-        );
+        host.write("/etc/passwd", &format!("root:x:{}:{}::/root:/bin/sh\n", own.uid, own.gid));
         host.write("/etc/group", &format!("root:x:{}:\n", own.gid));
         host
     }

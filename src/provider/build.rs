@@ -1,10 +1,11 @@
 //! Embeds the helpers that run on hosts into the provider, compressed.
 //!
-//! An optimised build, such as that of `cargo install`, builds the helper for its own architecture, or for those in
-//! `ETCD_NODE_ARCHITECTURES`. Other builds embed none, and read the binary that `ETCD_NODE_PATH` names at run time.
+//! An optimised build, such as that of `cargo install`, builds the helper for its own architecture,
+//! or for those in `ETCD_NODE_ARCHITECTURES`. Other builds embed none, and read the binary that
+//! `ETCD_NODE_PATH` names at run time.
 //!
-//! `ETCD_NODE_EMBED` overrides both. It lists static `etcd-node` binaries, separated like `PATH`, at most one per
-//! architecture.
+//! `ETCD_NODE_EMBED` overrides both. It lists static `etcd-node` binaries, separated like `PATH`,
+//! at most one per architecture.
 
 #[path = "build/helper.rs"]
 mod helper;
@@ -40,9 +41,7 @@ fn helpers(src: &Path, out: &Path) -> Result<Vec<PathBuf>, Box<dyn Error>> {
         let watch = |path: &PathBuf| println!("cargo::rerun-if-changed={}", path.display());
         return Ok(paths.inspect(watch).collect());
     }
-    let architectures = env::var("ETCD_NODE_ARCHITECTURES")
-        .ok()
-        .filter(|list| !list.is_empty());
+    let architectures = env::var("ETCD_NODE_ARCHITECTURES").ok().filter(|list| !list.is_empty());
     let is_optimised = env::var("PROFILE")? == "release" && env::var("OPT_LEVEL")? != "0";
     if !is_optimised && architectures.is_none() {
         return Ok(Vec::new());
@@ -94,10 +93,12 @@ fn architecture(binary: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Compresses a helper into `out`, and returns its table entry as code: architecture, compressed bytes and SHA-256.
+/// Compresses a helper into `out`, and returns its table entry as code: architecture, compressed
+/// bytes and SHA-256.
 fn embed(binary: &[u8], architecture: &str, out: &Path) -> Result<String, Box<dyn Error>> {
     let gzip = out.join(format!("etcd-node-{architecture}.gz"));
-    // The best compression takes seconds, which an unoptimised build would add to every edit of the helper.
+    // The best compression takes seconds, which an unoptimised build would add to every edit of the
+    // helper.
     let level = match env::var("OPT_LEVEL")?.as_str() {
         "0" => Compression::fast(),
         _ => Compression::best(),

@@ -12,13 +12,9 @@ const EMBEDDED: &[(Architecture, &[u8], &str)] = include!(concat!(env!("OUT_DIR"
 /// The embedded helpers, preceded by the one that the environment names.
 pub(crate) fn source() -> Result<HelperSource, HelperError> {
     let path = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
-    let named = path
-        .map(|path| Helper::read(Path::new(&path)))
-        .transpose()?;
+    let named = path.map(|path| Helper::read(Path::new(&path))).transpose()?;
     let embedded = EMBEDDED
         .iter()
         .map(|(architecture, gzip, sha256)| Helper::embedded(*architecture, gzip, sha256));
-    Ok(HelperSource::new(
-        named.into_iter().chain(embedded).collect(),
-    ))
+    Ok(HelperSource::new(named.into_iter().chain(embedded).collect()))
 }

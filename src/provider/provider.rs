@@ -16,20 +16,22 @@ use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, 
 
 use crate::helper;
 
-/// Manages production etcd clusters on your own Linux hosts, together with their certificate authorities, client
-/// certificates and backups. It also builds and distributes Talos Linux images.
+/// Manages production etcd clusters on your own Linux hosts, together with their certificate
+/// authorities, client certificates and backups. It also builds and distributes Talos Linux images.
 ///
-/// Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers renew certificates and
-/// take backups. To create your first cluster, see [Getting started](guides/getting-started.md).
+/// Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers
+/// renew certificates and take backups. To create your first cluster, see [Getting
+/// started](guides/getting-started.md).
 ///
 /// ## Authentication
 ///
-/// The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH agent, a user certificate
-/// or a password. In CI, you can use environment variables such as `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and
-/// `ETCD_SSH_KNOWN_HOSTS` instead. The [SSH guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.
+/// The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH
+/// agent, a user certificate or a password. In CI, you can use environment variables such as
+/// `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and `ETCD_SSH_KNOWN_HOSTS` instead. The [SSH
+/// guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.
 ///
-/// ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each node, or enable
-/// `trust_on_first_use`.
+/// ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each
+/// node, or enable `trust_on_first_use`.
 #[derive(Clone, Default, PartialEq, Model)]
 struct Config {
     #[tf(flatten)]
@@ -58,10 +60,7 @@ impl EtcdProvider {
 
     /// A provider that reaches hosts without SSH, so that tests can run it against simulated hosts.
     pub fn over(dial: Arc<dyn Dial>) -> Self {
-        Self {
-            dial: Some(dial),
-            ..Self::new()
-        }
+        Self { dial: Some(dial), ..Self::new() }
     }
 
     fn open_session(&self, config: &Config, diagnostics: &mut Problems) -> Session {
@@ -133,10 +132,8 @@ impl Provider for EtcdProvider {
         let session = values
             .is_wholly_known()
             .then(|| Arc::new(self.open_session(&config, &mut diagnostics)));
-        self.etcd
-            .configure(session.clone(), &config.etcd, &mut diagnostics);
-        self.talos
-            .configure(session.clone(), &config.talos, &mut diagnostics);
+        self.etcd.configure(session.clone(), &config.etcd, &mut diagnostics);
+        self.talos.configure(session.clone(), &config.talos, &mut diagnostics);
         *held(&self.session) = session;
         diagnostics
     }

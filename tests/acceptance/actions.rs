@@ -84,9 +84,7 @@ fn certificates(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
 fn database_sizes(site: &Site) -> Result<Vec<u64>, Box<dyn Error>> {
     let mut sizes = Vec::new();
     for number in 1..=3 {
-        let status = site
-            .member(number)
-            .etcdctl(&["endpoint", "status", "-w", "json"])?;
+        let status = site.member(number).etcdctl(&["endpoint", "status", "-w", "json"])?;
         let bytes = serde_json::from_str::<Json>(&status)?[0]["Status"]["dbSize"].as_u64();
         sizes.push(bytes.ok_or(status)?);
     }
@@ -131,29 +129,15 @@ fn compact_and_defragment(site: &Site) -> Outcome {
     member.etcdctl(&["del", "large"])?;
     let read_history = || member.etcdctl(&["get", "marker", "--rev=2"]);
     read_history()?;
-    perform(
-        site,
-        "etcd_compact",
-        &["Warning: Compaction of cluster demo"],
-    )?;
+    perform(site, "etcd_compact", &["Warning: Compaction of cluster demo"])?;
     let error = read_history().err().ok_or("the history is readable")?;
-    assert!(
-        format!("{error:?}").contains("has been compacted"),
-        "{error:?}"
-    );
+    assert!(format!("{error:?}").contains("has been compacted"), "{error:?}");
 
     let before = database_sizes(site)?;
-    perform(
-        site,
-        "etcd_defragment",
-        &["Defragment the database of node 3"],
-    )?;
+    perform(site, "etcd_defragment", &["Defragment the database of node 3"])?;
     let after = database_sizes(site)?;
     let mut sizes = before.iter().zip(&after);
-    assert!(
-        sizes.all(|(before, after)| after * 2 < *before),
-        "{before:?}, then {after:?}"
-    );
+    assert!(sizes.all(|(before, after)| after * 2 < *before), "{before:?}, then {after:?}");
     Ok(())
 }
 
@@ -187,13 +171,13 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
         perform(&site, "etcd_reissue_certificates", &[announced])?;
         expect_all_changed(&issued, &certificates(&site)?);
         assert_eq!(starts(&site)?, started);
-        let announced = "- restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile";
+        let announced = "- restart nodes 1, 2, 3 one at a time (the leader last); 0 further \
+                         failures tolerated meanwhile";
         perform(&site, "etcd_restart", &[announced, "Restart node 2;"])?;
         expect_all_changed(&started, &starts(&site)?);
         Ok(())
     })?;
-    site.plan()?
-        .expect_output(&format!("unit {TIMER} is disabled"));
+    site.plan()?.expect_output(&format!("unit {TIMER} is disabled"));
     host.root_text(&["systemctl", "enable", TIMER])?;
     site.expect_no_change()?;
 

@@ -11,11 +11,12 @@ const COPY: &str = "mkdir -p /root/kept; cp -a /etc/step-ca /etc/etcd-node /root
 
 /// The first host as after a reinstallation, with a new machine ID.
 const REINSTALL: &str = "
-systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer step-renew-demo-server.timer \
-  step-renew-demo-client.timer
+systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer \
+                         step-renew-demo-server.timer step-renew-demo-client.timer
 rm -rf /etc/systemd/system/step-ca.service /etc/systemd/system/etcd-demo-1.service \
-  /etc/systemd/system/step-renew-demo-* /etc/step-ca /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/step-ca \
-  /opt/bin /opt/etcd-node /var/lib/etcd /var/lib/etcd-node /etc/tmpfiles.d/00-etcd-demo.conf
+                         /etc/systemd/system/step-renew-demo-* /etc/step-ca /etc/etcd \
+                         /etc/etcd-node /opt/etcd /opt/step /opt/step-ca /opt/bin /opt/etcd-node \
+                         /var/lib/etcd /var/lib/etcd-node /etc/tmpfiles.d/00-etcd-demo.conf
 systemctl daemon-reload
 userdel etcd-demo
 userdel step-ca
@@ -25,9 +26,11 @@ tr -d - < /proc/sys/kernel/random/uuid > /etc/machine-id
 /// An imported intermediate of the same root that expires soon.
 const ENDING: &str = "
 cd /etc/step-ca
-/opt/bin/step certificate create 'Short CA' /run/crt /run/key --profile intermediate-ca --not-after 720h \
-  --ca certs/root_ca.crt --ca-key secrets/root_ca_key --ca-password-file secrets/root_password \
-  --password-file secrets/intermediate_password --kty EC --curve P-256 --force > /dev/null 2>&1
+/opt/bin/step certificate create 'Short CA' /run/crt /run/key --profile intermediate-ca \
+                      --not-after 720h --ca certs/root_ca.crt --ca-key secrets/root_ca_key \
+                      --ca-password-file secrets/root_password --password-file \
+                      secrets/intermediate_password --kty EC --curve P-256 --force > /dev/null \
+                      2>&1
 cat /run/crt > certs/intermediate_ca.crt
 cat /run/key > secrets/intermediate_ca_key
 rm /run/crt /run/key
@@ -133,8 +136,8 @@ resource "etcd_cluster" "demo" {{
         site.expect_no_change()?;
         let stem = "/etc/etcd/ssl/etcd-demo-1-server";
         let renew = format!(
-            "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
-         --issuer /etc/etcd/issuers/main.json"
+            "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key \
+             {stem}.key --issuer /etc/etcd/issuers/main.json"
         );
         host.root_text(&["sh", "-ec", &renew])?;
         let verify = format!(
@@ -150,10 +153,7 @@ resource "etcd_cluster" "demo" {{
     fn a_closed_ca_port_is_reported_and_destroy_removes_the_unfinished_cluster() -> Outcome {
         let site = Site::running("closed")?;
         let third = &site.hosts()[2];
-        let rule = format!(
-            "to {} ipproto 6 dport 9000 unreachable",
-            site.hosts()[0].address()
-        );
+        let rule = format!("to {} ipproto 6 dport 9000 unreachable", site.hosts()[0].address());
         let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
         let cause = format!("3 ({}) cannot reach the CA main", third.address());
         port("add")?;
@@ -164,7 +164,12 @@ resource "etcd_cluster" "demo" {{
         // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
         assert!(timer.is_err(), "its dry run fails");
-        third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
+        third.root_text(&[
+            "sh",
+            "-ec",
+            "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' \
+             /var/lib/etcd-node/renew/*peer*.proof.json",
+        ])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("the peer certificate could not be renewed since 1970-01-01");
@@ -187,15 +192,8 @@ resource "etcd_cluster" "demo" {{
         for host in site.hosts() {
             host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
             until("no unit is left", || {
-                let units = [
-                    "systemctl",
-                    "list-units",
-                    "--all",
-                    "--no-legend",
-                    "etcd-demo-*",
-                ];
-                host.root_text(&units)
-                    .is_ok_and(|text| text.trim().is_empty())
+                let units = ["systemctl", "list-units", "--all", "--no-legend", "etcd-demo-*"];
+                host.root_text(&units).is_ok_and(|text| text.trim().is_empty())
             })?;
         }
         site.down()

@@ -13,9 +13,10 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     let kms = Cloud::start();
     let key = |more: &str| {
         format!(
-            "terraform {{\n required_providers {{\n etcd = {{ source = \"etcd-fleet/etcd\" }}\n }}\n}}\nresource \
-             \"etcd_backup_key\" \"main\" {{\n alias = \"etcd-backup\"\n endpoint = \"{}\"\n region = \"eu-central-1\"\n \
-             encrypters = [\"arn:aws:iam::111122223333:role/hosts\"]\n decrypters = \
+            "terraform {{\n required_providers {{\n etcd = {{ source = \"etcd-fleet/etcd\" }}\n \
+             }}\n}}\nresource \"etcd_backup_key\" \"main\" {{\n alias = \"etcd-backup\"\n \
+             endpoint = \"{}\"\n region = \"eu-central-1\"\n encrypters = \
+             [\"arn:aws:iam::111122223333:role/hosts\"]\n decrypters = \
              [\"arn:aws:iam::111122223333:role/ci\"]\n {more}\n}}\n",
             kms.endpoint()
         )
@@ -39,10 +40,7 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
     refused.expect_output("protected from deletion");
-    site.write(
-        "main.tf",
-        &key("deletion_protection = false\n deletion_days = 7"),
-    )?;
+    site.write("main.tf", &key("deletion_protection = false\n deletion_days = 7"))?;
     site.apply()?.expect_ok();
     let removed = site.destroy()?;
     removed.expect_ok();

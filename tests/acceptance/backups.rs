@@ -38,12 +38,7 @@ pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
 pub(crate) const BY_HAND: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
 /// Takes a backup immediately.
-pub(crate) const TAKE: [&str; 4] = [
-    "/opt/etcd-node/current/etcd-node",
-    "backup",
-    "demo",
-    "--now",
-];
+pub(crate) const TAKE: [&str; 4] = ["/opt/etcd-node/current/etcd-node", "backup", "demo", "--now"];
 const SERVICE: &str = "etcd-backup-demo.service";
 
 /// The stock `age` tool, with a new identity.
@@ -56,19 +51,12 @@ impl Age {
     pub(crate) fn new(directory: &Path) -> Result<Self, Box<dyn Error>> {
         let programs = Program::newest("age")?.ensure(&Home::open()?)?;
         let identity = directory.join("identity.txt");
-        let generated = Command::new(programs.join("age-keygen"))
-            .arg("-o")
-            .arg(&identity)
-            .output()?;
+        let generated =
+            Command::new(programs.join("age-keygen")).arg("-o").arg(&identity).output()?;
         assert!(generated.status.success());
         let text = fs::read_to_string(&identity)?;
-        let recipient = text
-            .lines()
-            .find_map(|line| line.strip_prefix("# public key: "));
-        Ok(Self {
-            recipient: recipient.ok_or("a recipient")?.to_owned(),
-            programs,
-        })
+        let recipient = text.lines().find_map(|line| line.strip_prefix("# public key: "));
+        Ok(Self { recipient: recipient.ok_or("a recipient")?.to_owned(), programs })
     }
 
     /// A file encrypted for another recipient.
@@ -77,10 +65,8 @@ impl Age {
         fs::create_dir_all(&directory)?;
         let other = Self::new(&directory)?;
         let mut age = Command::new(self.programs.join("age"));
-        let sealed = age
-            .args(["-r", &other.recipient])
-            .arg(directory.join("identity.txt"))
-            .output()?;
+        let sealed =
+            age.args(["-r", &other.recipient]).arg(directory.join("identity.txt")).output()?;
         Ok(sealed.stdout)
     }
 
@@ -89,29 +75,15 @@ impl Age {
         let name = backup.file_name().ok_or("a name")?;
         fs::copy(backup, directory.join(name))?;
         let manifest = backup.with_extension("").with_extension("json");
-        fs::copy(
-            &manifest,
-            directory.join(manifest.file_name().ok_or("a name")?),
-        )?;
+        fs::copy(&manifest, directory.join(manifest.file_name().ok_or("a name")?))?;
         let commands = code(BY_HAND, "### Decrypt and restore", "shell")?.concat()
             + &code(BY_HAND, "### Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
-        let path = format!(
-            "{}:{}:/usr/bin:/bin",
-            self.programs.display(),
-            etcd.display()
-        );
+        let path = format!("{}:{}:/usr/bin:/bin", self.programs.display(), etcd.display());
         let mut shell = Command::new("/bin/sh");
-        let done = shell
-            .args(["-ec", &commands])
-            .current_dir(directory)
-            .env("PATH", path)
-            .output()?;
-        assert!(
-            done.status.success(),
-            "{}",
-            String::from_utf8_lossy(&done.stderr)
-        );
+        let done =
+            shell.args(["-ec", &commands]).current_dir(directory).env("PATH", path).output()?;
+        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
         let printed = String::from_utf8(done.stdout)?;
         let manifest: serde_json::Value = serde_json::from_slice(&fs::read(manifest)?)?;
         for (field, file) in [("object_sha256", "20"), ("snapshot_sha256", "snapshot.db")] {
@@ -124,25 +96,19 @@ impl Age {
 
 /// The code in a section of the guide, with this test's bucket, recipient and cluster substituted.
 pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
-    Ok(filled(
-        &code(GUIDE, heading, "terraform")?.concat(),
-        bucket,
-        age,
-    ))
+    Ok(filled(&code(GUIDE, heading, "terraform")?.concat(), bucket, age))
 }
 
 /// Any text in the style of the guide, with the same substitutions.
 pub(crate) fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
     let ours = format!(
-        "endpoint = \"{}\"\n    prefix = \"etcd\"\n    access_key_id = \"{}\"\n    secret_access_key = \"{}\"",
+        "endpoint = \"{}\"\n    prefix = \"etcd\"\n    access_key_id = \"{}\"\n    \
+         secret_access_key = \"{}\"",
         bucket.endpoint(),
         bucket::KEY,
         bucket::SECRET,
     );
-    let recipient = text
-        .split('"')
-        .find(|word| word.starts_with("age1"))
-        .unwrap_or("age1");
+    let recipient = text.split('"').find(|word| word.starts_with("age1")).unwrap_or("age1");
     // The cluster's name comes first, because a random recipient can contain it.
     text.replace("k8s", "demo")
         .replace(recipient, &age.recipient)
@@ -152,7 +118,8 @@ pub(crate) fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
 
 pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     // No timer interferes, whenever the test runs.
-    let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
+    let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = \
+                 false\n\n  s3 {";
     Ok(guide("## 3. Schedule backups", bucket, age)?.replace("\n\n  s3 {", lines))
 }
 
@@ -193,9 +160,7 @@ fn run_service(host: &Host) -> bool {
 #[test]
 fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let host = HostSpec::new(Release::Bookworm);
-    let watched = host
-        .clone()
-        .with_packages(&["prometheus", "prometheus-node-exporter"]);
+    let watched = host.clone().with_packages(&["prometheus", "prometheus-node-exporter"]);
     let mut site = Site::prepared("backup", vec![watched, host.clone(), host])?.with_helper()?;
     log_in(&mut site);
     let network = site.lab.network().ok_or("a network")?;
@@ -205,13 +170,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let rehearsal = code(GUIDE, "## 4. Test restores", "terraform")?.concat();
     let deadman = Cloud::start_at(network.gateway(lab::Family::V4));
     deadman.put("rehearsal", Vec::new());
-    let ping = format!(
-        "ping {{\n rehearsal_url = \"{}/ping/rehearsal\"\n }}",
-        deadman.endpoint()
-    );
-    let rehearsal = rehearsal
-        .replace("secrets_version = 1", &ping)
-        .replace("Sun 04:00", "yearly");
+    let ping = format!("ping {{\n rehearsal_url = \"{}/ping/rehearsal\"\n }}", deadman.endpoint());
+    let rehearsal = rehearsal.replace("secrets_version = 1", &ping).replace("Sun 04:00", "yearly");
     let schedule =
         schedule(&bucket, &age)?.replace("\n\n  s3 {", &format!("\n\n{rehearsal}\n  s3 {{"));
     site.write("main.tf", &(cluster.clone() + &schedule))?;
@@ -232,10 +192,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         .concat()
         .replace("k8s", "demo")
         .replace("acme-etcd", bucket.name());
-    site.write(
-        "list.tf",
-        &list.replace("region = \"eu-central-1\"", &endpoint),
-    )?;
+    site.write("list.tf", &list.replace("region = \"eu-central-1\"", &endpoint))?;
     let plan = site.plan()?;
     plan.expect_output("rehearsal_failed = false + rehearsed_at = \"20");
     plan.expect_output("revision_at_least = 1");
@@ -256,14 +213,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
             (age.sealed_for_another(site.directory())?.as_slice(), good.1),
             "not encrypted to this identity",
         ),
-        (
-            (good.0, of_another.as_str()),
-            "the backup belongs to a different cluster",
-        ),
-        (
-            (good.0, with_more_keys.as_str()),
-            "has 0 keys, but the manifest records 7",
-        ),
+        ((good.0, of_another.as_str()), "the backup belongs to a different cluster"),
+        ((good.0, with_more_keys.as_str()), "has 0 keys, but the manifest records 7"),
     ] {
         fs::write(&backup, sealed)?;
         fs::write(&manifest, logged)?;
@@ -289,17 +240,9 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         watched.root_directory().join("root/alerts.yaml"),
     )?;
     watched.root_text(&["promtool", "check", "rules", "/root/alerts.yaml"])?;
-    fs::write(
-        watched.root_directory().join("root/cases.yaml"),
-        include_str!("alerts.yaml"),
-    )?;
+    fs::write(watched.root_directory().join("root/cases.yaml"), include_str!("alerts.yaml"))?;
     watched.root_text(&["promtool", "test", "rules", "/root/cases.yaml"])?;
-    let link = code(
-        "docs/guides/monitoring.md",
-        "## Prometheus and Grafana",
-        "shell",
-    )?
-    .concat();
+    let link = code("docs/guides/monitoring.md", "## Prometheus and Grafana", "shell")?.concat();
     let link = link.replace("sudo ", "").replace("k8s", "demo");
     watched.root_text(&["sh", "-ec", &link])?;
     let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];
@@ -326,10 +269,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     // Three hosts start at the same time. One takes the backup, and all of them record it.
     fs::remove_dir_all(bucket.path("etcd"))?;
     std::thread::scope(|scope| {
-        let runs: Vec<_> = hosts
-            .iter()
-            .map(|host| scope.spawn(|| run_service(host)))
-            .collect();
+        let runs: Vec<_> = hosts.iter().map(|host| scope.spawn(|| run_service(host))).collect();
         for run in runs {
             assert!(run.join().expect("a run does not panic"));
         }
@@ -338,12 +278,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     site.expect_no_change()?;
 
     // The credentials on the hosts are readable only by root, and are not in the state.
-    let secrets = [
-        "stat",
-        "-c",
-        "%U %a",
-        "/etc/etcd-node/secrets/backup-demo.json",
-    ];
+    let secrets = ["stat", "-c", "%U %a", "/etc/etcd-node/secrets/backup-demo.json"];
     assert_eq!(hosts[2].root_text(&secrets)?, "root 400");
     let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
     assert!(!state.contains(bucket::SECRET));
@@ -358,10 +293,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     site.plan()?.expect_output("matches none of the recipients");
     // An additional recipient is proven by another restore test.
     let both = format!("{}\", \"{}", age.recipient, next.recipient);
-    site.write(
-        "main.tf",
-        &(cluster.clone() + &schedule.replacen(&age.recipient, &both, 1)),
-    )?;
+    site.write("main.tf", &(cluster.clone() + &schedule.replacen(&age.recipient, &both, 1)))?;
     let pings = deadman.log().len();
     site.apply()?.expect_ok();
     assert_eq!(deadman.log().len(), pings + 1);
@@ -391,18 +323,18 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     removed.expect_ok();
     removed.expect_output("Backups of etcd cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
-    let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
-                2>/dev/null || true";
+    let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* \
+                /etc/etcd-node/secrets /var/log/etcd-backups 2>/dev/null || true";
     until("nothing of the schedule is left", || {
-        hosts.iter().all(|host| {
-            host.root_text(&["sh", "-c", left])
-                .is_ok_and(|text| text.is_empty())
-        })
+        hosts
+            .iter()
+            .all(|host| host.root_text(&["sh", "-c", left]).is_ok_and(|text| text.is_empty()))
     })?;
     site.down()
 }
 
-/// Runs a command on a host, and returns the peak of its anonymous resident memory, sampled every 50 ms.
+/// Runs a command on a host, and returns the peak of its anonymous resident memory, sampled every
+/// 50 ms.
 pub(crate) fn peak_heap_kib(host: &Host, command: &[&str]) -> Result<u64, Box<dyn Error>> {
     let script = "\"$@\" >&2 &
         while grep RssAnon /proc/$!/status; do sleep 0.05; done > /root/memory

@@ -39,27 +39,12 @@ const fn case(
     messages: &'static [&'static str],
     at: &'static str,
 ) -> Case {
-    Case {
-        from,
-        to,
-        messages,
-        at,
-    }
+    Case { from, to, messages, at }
 }
 
 const ERRORS: [Case; 20] = [
-    case(
-        "\"a\" = {",
-        "1 = { prot = 22,",
-        &["in node \"1\""],
-        "nodes ",
-    ),
-    case(
-        "name = \"k8s\"",
-        "name = \"K8s\"",
-        &["Invalid name"],
-        "name = \"K8s\"",
-    ),
+    case("\"a\" = {", "1 = { prot = 22,", &["in node \"1\""], "nodes "),
+    case("name = \"k8s\"", "name = \"K8s\"", &["Invalid name"], "name = \"K8s\""),
     case("\"b\" =", "\"b-1\" =", &["Invalid node key"], "\"b-1\" ="),
     case(
         "port = 22",
@@ -67,36 +52,16 @@ const ERRORS: [Case; 20] = [
         &["Unknown attribute \"prot\"", "Did you mean port?"],
         "\"a\" =",
     ),
-    case(
-        "port = 22",
-        "port = \"ssh\"",
-        &["port of node \"a\" must be a number"],
-        "\"a\" =",
-    ),
+    case("port = 22", "port = \"ssh\"", &["port of node \"a\" must be a number"], "\"a\" ="),
     case(
         "host = \"10.1.1.2\"",
         "host = \"etcd2.example\"",
         &["An IP address is needed", "etcd2.example"],
         "\"b\" =",
     ),
-    case(
-        "host = \"10.1.1.2\"",
-        "host = \"10.1.1.1\"",
-        &["Two nodes on one host"],
-        "\"b\" =",
-    ),
-    case(
-        "version = \"3.5.35\"",
-        "version = \"3.4.1\"",
-        &["Unsupported version"],
-        "version = ",
-    ),
-    case(
-        "version = \"3.5.35\"",
-        "version = \"new\"",
-        &["Invalid version"],
-        "version = ",
-    ),
+    case("host = \"10.1.1.2\"", "host = \"10.1.1.1\"", &["Two nodes on one host"], "\"b\" ="),
+    case("version = \"3.5.35\"", "version = \"3.4.1\"", &["Unsupported version"], "version = "),
+    case("version = \"3.5.35\"", "version = \"new\"", &["Invalid version"], "version = "),
     case(
         "election_timeout_ms = 1000",
         "election_timeout_ms = 400",
@@ -109,12 +74,7 @@ const ERRORS: [Case; 20] = [
         &["Did you mean max-request-bytes?"],
         "extra_options",
     ),
-    case(
-        "client_port = 2379",
-        "client_port = 2380",
-        &["Ports must differ"],
-        "client_port",
-    ),
+    case("client_port = 2379", "client_port = 2380", &["Ports must differ"], "client_port"),
     case(
         "server_sans = [\"etcd.example\"]",
         "server_sans = [\"etcd.example\", \"dns.client.etcd.internal\"]",
@@ -123,7 +83,8 @@ const ERRORS: [Case; 20] = [
     ),
     case(
         "server_sans = [\"etcd.example\"]",
-        "release_sha256 = { \"x86_64\" = \"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\" }",
+        "release_sha256 = { \"x86_64\" = \
+         \"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\" }",
         &["Unknown architecture", "amd64 or arm64"],
         "release_sha256 = ",
     ),
@@ -157,27 +118,12 @@ const ERRORS: [Case; 20] = [
         &["Invalid lifetime"],
         "certificate_lifetime",
     ),
-    case(
-        "create = \"5m\"",
-        "create = \"soon\"",
-        &["Invalid timeout"],
-        "create = ",
-    ),
+    case("create = \"5m\"", "create = \"soon\"", &["Invalid timeout"], "create = "),
 ];
 
 const WARNINGS: [Case; 3] = [
-    case(
-        "\"c\" = { host = \"10.1.1.3\" }",
-        "",
-        &["Even number of members"],
-        "nodes = {",
-    ),
-    case(
-        "version = \"3.5.35\"",
-        "version = \"3.5.21\"",
-        &["known vulnerabilities"],
-        "version = ",
-    ),
+    case("\"c\" = { host = \"10.1.1.3\" }", "", &["Even number of members"], "nodes = {"),
+    case("version = \"3.5.35\"", "version = \"3.5.21\"", &["known vulnerabilities"], "version = "),
     case(
         "version = \"3.5.35\"",
         "version = \"3.5.99\"",
@@ -246,13 +192,14 @@ mod soak {
         let cluster = |name: &str, more: &str| {
             format!(
                 "resource \"etcd_cluster\" \"{name}\" {{\n  name = \"{name}\"\n  issuer = \
-             etcd_step_ca.main.issuer\n  nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  \
-             deletion_protection = false\n  delete_data = true\n{more}}}\n"
+                 etcd_step_ca.main.issuer\n  nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  \
+                 deletion_protection = false\n  delete_data = true\n{more}}}\n"
             )
         };
         let ca = format!(
-            "resource \"etcd_step_ca\" \"main\" {{\n  name = \"main\"\n  nodes = {{ \"1\" = {{ host = \
-         \"{address}\" }} }}\n  active_node = \"1\"\n  deletion_protection = false\n}}\n"
+            "resource \"etcd_step_ca\" \"main\" {{\n  name = \"main\"\n  nodes = {{ \"1\" = {{ \
+             host = \"{address}\" }} }}\n  active_node = \"1\"\n  deletion_protection = \
+             false\n}}\n"
         );
         let good = format!("{}{ca}{}", site.head(), cluster("one", ""));
         // Two nodes that are one machine under two addresses.
@@ -261,24 +208,21 @@ mod soak {
         };
         let second = Ipv4Addr::from_bits(first.to_bits() + 100);
         let host = &site.hosts()[0];
-        host.root_text(&[
-            "ip",
-            "address",
-            "add",
-            &format!("{second}/24"),
-            "dev",
-            "host0",
-        ])?;
+        host.root_text(&["ip", "address", "add", &format!("{second}/24"), "dev", "host0"])?;
         let before = footprint(host)?;
         let host_key = host.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
         let twin = good.replace(
-        &format!("nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  deletion_protection = false\n  delete"),
-        &format!(
-            "nodes = {{ \"1\" = {{ host = \"{address}\" }}, \"2\" = {{ host = \"{second}\", address = \
-             \"10.9.9.9\", host_key = \"{}\" }} }}\n  deletion_protection = false\n  delete",
-            host_key.trim()
-        ),
-    );
+            &format!(
+                "nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  deletion_protection = \
+                 false\n  delete"
+            ),
+            &format!(
+                "nodes = {{ \"1\" = {{ host = \"{address}\" }}, \"2\" = {{ host = \"{second}\", \
+                 address = \"10.9.9.9\", host_key = \"{}\" }} }}\n  deletion_protection = false\n  \
+                 delete",
+                host_key.trim()
+            ),
+        );
         site.write("main.tf", &twin)?;
         site.init()?;
         let plan = site.plan()?;
@@ -288,11 +232,7 @@ mod soak {
         // A version that the mirror does not have.
         site.write(
             "main.tf",
-            &format!(
-                "{}{ca}{}",
-                site.head(),
-                cluster("one", "  version = \"3.5.34\"\n")
-            ),
+            &format!("{}{ca}{}", site.head(), cluster("one", "  version = \"3.5.34\"\n")),
         )?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
@@ -334,17 +274,11 @@ mod soak {
         let zeros = format!("  release_sha256 = {{ amd64 = \"{}\" }}\n", "0".repeat(64));
         site.write(
             "main.tf",
-            &good.replace(
-                "  delete_data = true\n",
-                &format!("  delete_data = true\n{zeros}"),
-            ),
+            &good.replace("  delete_data = true\n", &format!("  delete_data = true\n{zeros}")),
         )?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_output_at(
-            "Checksum differs from the known SHA-256",
-            "release_sha256 = ",
-        );
+        plan.expect_output_at("Checksum differs from the known SHA-256", "release_sha256 = ");
         // A name that the CA assigned to another cluster is refused before anything is installed.
         let ports = "  client_port = 3379\n  peer_port = 3380\n";
         site.write("main.tf", &format!("{good}{}", cluster("two", ports)))?;
@@ -392,8 +326,7 @@ mod soak {
         plan.expect_output("Cluster one already exists on");
         assert!(!plan.text.contains("Port "), "{plan}");
         let id = format!("one@{address}");
-        site.run(&["import", "-no-color", "etcd_cluster.one", &id])?
-            .expect_ok();
+        site.run(&["import", "-no-color", "etcd_cluster.one", &id])?.expect_ok();
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         site.destroy()?.expect_ok();

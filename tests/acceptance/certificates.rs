@@ -27,20 +27,14 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     let mut site =
         Site::prepared("people", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     let programs = lab::program::Program::newest("etcd")?.ensure(&lab::Home::open()?)?;
-    site.environment.push((
-        "PATH",
-        format!("{}:/usr/bin:/bin", programs.display()).into(),
-    ));
+    site.environment.push(("PATH", format!("{}:/usr/bin:/bin", programs.display()).into()));
     let host = &site.hosts()[0];
     shell(host, "root", "useradd -m ada; useradd -m eve")?;
     let plain = fs::read_to_string(site.directory().join("main.tf"))?;
     let ca = "resource \"etcd_step_ca\" \"main\" {\n";
     let may_issue = code(GUIDE, "## Certificates for operators", "terraform")?.concat();
     site.write("main.tf", &plain.replace(ca, &format!("{ca}{may_issue}")))?;
-    site.write(
-        "run.tf",
-        &code(GUIDE, "## Certificates for CI", "terraform")?.concat(),
-    )?;
+    site.write("run.tf", &code(GUIDE, "## Certificates for CI", "terraform")?.concat())?;
     site.apply()?.expect_ok();
     keeps_no_key(&site)?;
 
@@ -56,18 +50,10 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     )?;
     gets_no_more(&site)?;
 
-    let timers = shell(
-        host,
-        "root",
-        &code(GUIDE, "## Renew certificates", "shell")?.concat(),
-    )?;
+    let timers = shell(host, "root", &code(GUIDE, "## Renew certificates", "shell")?.concat())?;
     assert!(timers.contains("3 timers listed"), "{timers}");
     meets_faults_at_renewal(host)?;
-    shell(
-        host,
-        "root",
-        "echo 'eve ALL=ALL' >> /etc/sudoers.d/etcd-issue-main",
-    )?;
+    shell(host, "root", "echo 'eve ALL=ALL' >> /etc/sudoers.d/etcd-issue-main")?;
     site.write("main.tf", &plain)?;
     site.write(
         "main.tf",
@@ -114,19 +100,9 @@ fn gets_no_more(site: &Site) -> Outcome {
         ("ada", "issue --cluster demo --ca main --cluster other"),
         ("ada", "serve 0"),
     ] {
-        expect_refused(
-            host,
-            user,
-            &format!("sudo -n {HELPER} {words}"),
-            "password is required",
-        );
+        expect_refused(host, user, &format!("sudo -n {HELPER} {words}"), "password is required");
     }
-    expect_refused(
-        host,
-        "eve",
-        &format!("{HELPER} {own} < /dev/null"),
-        "ermission denied",
-    );
+    expect_refused(host, "eve", &format!("{HELPER} {own} < /dev/null"), "ermission denied");
     let issue = format!("sudo -n {HELPER} {own}");
     expect_refused(
         host,
@@ -135,27 +111,20 @@ fn gets_no_more(site: &Site) -> Outcome {
         "not a PEM certificate signing request",
     );
     let unknown = format!("{HELPER} issue --cluster other --ca main < /dev/null");
-    expect_refused(
-        host,
-        "root",
-        &unknown,
-        "has no client name registered for cluster other",
-    );
+    expect_refused(host, "root", &unknown, "has no client name registered for cluster other");
 
     // She requests certificates as etcd's root user, as a member and as a CA.
     let state = site.state("etcd_cluster.demo")?;
     let client = state["cluster"]["client_name"].as_str().ok_or("a name")?;
     let peer = client.replace(".client.", ".peer.");
     let greedy = format!(
-        "openssl req -new -key demo.key -subj /CN=root -addext subjectAltName=DNS:{peer} \
-         -addext basicConstraints=CA:TRUE | {issue} > demo.pem; step certificate inspect --format json demo.pem"
+        "openssl req -new -key demo.key -subj /CN=root -addext subjectAltName=DNS:{peer} -addext \
+         basicConstraints=CA:TRUE | {issue} > demo.pem; step certificate inspect --format json \
+         demo.pem"
     );
     let got: serde_json::Value = serde_json::from_str(&shell(host, "ada", &greedy)?)?;
     assert_eq!(got["subject_dn"], "CN=demo.client.etcd.internal");
-    assert_eq!(
-        got["extensions"]["subject_alt_name"],
-        serde_json::json!({ "dns_names": [client] })
-    );
+    assert_eq!(got["extensions"]["subject_alt_name"], serde_json::json!({ "dns_names": [client] }));
     assert!(got["extensions"]["basic_constraints"].is_null(), "{got}");
     assert_eq!(got["validity"]["length"], 3660);
     let curl = format!(
@@ -164,12 +133,7 @@ fn gets_no_more(site: &Site) -> Outcome {
     );
     shell(host, "ada", &format!("{curl}:2379/version"))?;
     expect_refused(host, "ada", &format!("{curl}:2380/version"), "curl: (");
-    expect_refused(
-        host,
-        "ada",
-        &format!("{curl}:9000/1.0/renew -X POST"),
-        "error: 401",
-    );
+    expect_refused(host, "ada", &format!("{curl}:9000/1.0/renew -X POST"), "error: 401");
     Ok(())
 }
 
@@ -182,35 +146,25 @@ mount --bind /mnt /etc/etcd/ssl
 cat /dev/zero > /mnt/filler 2> /dev/null || true
 ";
 
-/// A full disk changes nothing. Leaves a certificate and a key half written, for an apply to replace.
+/// A full disk changes nothing. Leaves a certificate and a key half written, for an apply to
+/// replace.
 fn meets_faults_at_renewal(host: &Host) -> Outcome {
     let renew = forced("step-renew-demo-peer");
     let files = "find /mnt -type f | sort | xargs cksum";
     let script = format!(
-        "{FULL} before=$({files}); if {renew} 2>&1; then exit 1; fi; test \"$({files})\" = \"$before\"; rm /mnt/filler; {renew}"
+        "{FULL} before=$({files}); if {renew} 2>&1; then exit 1; fi; test \"$({files})\" = \
+         \"$before\"; rm /mnt/filler; {renew}"
     );
     let reported = host.root_text(&["unshare", "--mount", "sh", "-ec", &script])?;
-    assert!(
-        reported.contains("No space left") && reported.contains("\nrenewed "),
-        "{reported}"
-    );
+    assert!(reported.contains("No space left") && reported.contains("\nrenewed "), "{reported}");
 
     // A power cut before the rename leaves this, from a process that cannot exist.
     let left = "/etc/etcd/ssl/.etcd-demo-1-peer.crt.99999999.0.etcd-node-new";
-    shell(
-        host,
-        "root",
-        &format!("echo half > {left}; {renew}; test ! -e {left}"),
-    )?;
+    shell(host, "root", &format!("echo half > {left}; {renew}; test ! -e {left}"))?;
     for (role, file) in [("peer", "crt"), ("client", "key")] {
         let renew = forced(&format!("step-renew-demo-{role}"));
         let script = format!("truncate -s 100 /etc/etcd/ssl/etcd-demo-1-{role}.{file}; {renew}");
-        expect_refused(
-            host,
-            "root",
-            &script,
-            "The next apply issues a new certificate",
-        );
+        expect_refused(host, "root", &script, "The next apply issues a new certificate");
     }
     Ok(())
 }

@@ -26,8 +26,9 @@ systemctl start metrics
 ";
 
 /// Renews as the timer does when renewal is due.
-const RENEW: &str = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
-                     --certificate /etc/metrics/client.crt --key /etc/metrics/client.key";
+const RENEW: &str = "/opt/etcd-node/current/etcd-node renew --force --issuer \
+                     /etc/etcd/issuers/main.json --certificate /etc/metrics/client.crt --key \
+                     /etc/metrics/client.key";
 
 fn configuration(site: &Site) -> String {
     let (member, client) = (site.hosts()[0].address(), site.hosts()[1].address());
@@ -63,11 +64,11 @@ resource "etcd_client_certificate" "metrics" {{
     )
 }
 
-/// Adds a schedule and a snapshot, and freezes both and the backup. They go to directories: a bucket needs write-only
-/// credentials, which a fixture cannot supply, and has an address that later runs must not contact.
+/// Adds a schedule and a snapshot, and freezes both and the backup. They go to directories: a
+/// bucket needs write-only credentials, which a fixture cannot supply, and has an address that
+/// later runs must not contact.
 fn freeze_backups(site: &Site) -> Outcome {
-    site.member(1)
-        .etcdctl(&["put", "marker", frozen::backup::MARKER])?;
+    site.member(1).etcdctl(&["put", "marker", frozen::backup::MARKER])?;
     let recipient = Age::new(site.directory())?.recipient;
     let snapshots = site.directory().join("snapshots");
     let resources = format!(
@@ -121,23 +122,20 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     assert_eq!(client.root_text(&key)?.trim(), "metrics 400");
     let url = format!("https://{}:2379/version", site.hosts()[0].address());
     let curl = format!(
-        "runuser -u metrics -- curl --silent --fail --cacert /etc/metrics/ca.crt --cert /etc/metrics/client.crt \
-         --key /etc/metrics/client.key {url}"
+        "runuser -u metrics -- curl --silent --fail --cacert /etc/metrics/ca.crt --cert \
+         /etc/metrics/client.crt --key /etc/metrics/client.key {url}"
     );
     let version = client.root_text(&["sh", "-c", &curl])?;
     assert!(version.contains("etcdserver"), "{version}");
 
-    until("the service was notified of its first certificate", || {
-        reloads(client) > 0
-    })?;
+    until("the service was notified of its first certificate", || reloads(client) > 0)?;
     let before = reloads(client);
     client.root_text(&["sh", "-c", RENEW])?;
-    until("the service was notified of a renewal", || {
-        reloads(client) > before
-    })?;
+    until("the service was notified of a renewal", || reloads(client) > before)?;
     site.expect_no_change()?;
 
-    let spoil = "chmod 644 /etc/metrics/client.key; systemctl disable --now etcd-client-metrics-renew.timer";
+    let spoil = "chmod 644 /etc/metrics/client.key; systemctl disable --now \
+                 etcd-client-metrics-renew.timer";
     client.root_text(&["sh", "-c", spoil])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
@@ -146,7 +144,8 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
-    // Drift, an input that is known only after apply, another group, no timer and no more reloads: all in one apply.
+    // Drift, an input that is known only after apply, another group, no timer and no more reloads:
+    // all in one apply.
     client.root_text(&["sh", "-c", spoil])?;
     let changed = configuration(&site).replace(
         "reload_unit         = \"metrics.service\"",
@@ -156,14 +155,8 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     let changed = changed + group;
     site.write("main.tf", &changed)?;
     site.apply()?.expect_ok();
-    assert_eq!(
-        client.root_text(&["stat", "-c", "%G", "/etc/metrics/client.key"])?,
-        "users"
-    );
-    assert_eq!(
-        client.root_text(&["find", "/etc/systemd", "-name", "*-metrics-reload.*"])?,
-        ""
-    );
+    assert_eq!(client.root_text(&["stat", "-c", "%G", "/etc/metrics/client.key"])?, "users");
+    assert_eq!(client.root_text(&["find", "/etc/systemd", "-name", "*-metrics-reload.*"])?, "");
 
     let ticks = ["systemctl", "is-active", "etcd-client-metrics-renew.timer"];
     assert!(client.root_text(&ticks).is_err());
@@ -171,9 +164,7 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     let before = certificate()?;
     site.write(
         "main.tf",
-        &changed
-            .replace("\"once\"", "\"again\"")
-            .replace("renewal_timers = false", ""),
+        &changed.replace("\"once\"", "\"again\"").replace("renewal_timers = false", ""),
     )?;
     site.apply()?.expect_ok();
     assert_ne!(certificate()?, before);
@@ -183,13 +174,13 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     let plan = site.plan()?;
     plan.expect_output("already exists on");
     let id = format!("metrics@{}", client.address());
-    site.run(&["import", "-no-color", CERTIFICATE, &id])?
-        .expect_ok();
+    site.run(&["import", "-no-color", CERTIFICATE, &id])?.expect_ok();
     site.expect_no_change()?;
 
     freeze_backups(&site)?;
     site.destroy()?.expect_ok();
-    let left = "ls -d /etc/metrics /etc/etcd-client /etc/etcd /opt/etcd-node /etc/systemd/system/etcd-client-* || true";
+    let left = "ls -d /etc/metrics /etc/etcd-client /etc/etcd /opt/etcd-node \
+                /etc/systemd/system/etcd-client-* || true";
     assert_eq!(client.root_text(&["sh", "-c", left])?, "");
     site.down()
 }

@@ -13,7 +13,7 @@ const GUIDE: &str = "docs/guides/own-ca.md";
 /// The name repeats an attribute type, as those of Active Directory do.
 const COMPANY_ROOT: &str = "
 openssl req -x509 -newkey rsa:2048 -nodes -keyout corp-root.key -out corp-root.crt -days 3650 \
-  -subj '/DC=example/DC=corp/CN=Corp Root'
+                            -subj '/DC=example/DC=corp/CN=Corp Root'
 ";
 
 /// Runs a script in the company CA's directory.
@@ -93,8 +93,8 @@ resource "etcd_step_ca" "main" {{
 
     // The company signs a request for another key by mistake.
     let sign = code(GUIDE, "## Run under a company root", "shell")?.concat();
-    let request = "openssl req -new -newkey rsa:2048 -nodes -keyout other.key -out etcd.csr \
-                   -subj '/CN=main Intermediate CA'";
+    let request = "openssl req -new -newkey rsa:2048 -nodes -keyout other.key -out etcd.csr -subj \
+                   '/CN=main Intermediate CA'";
     shell(first, &format!("{request}\n{sign}"))?;
     download(&site, first, "etcd-chain.crt")?;
     let chain = r#"signed_chain = file("etcd-chain.crt")"#;
@@ -132,8 +132,8 @@ resource "etcd_step_ca" "main" {{
     let cluster = site.state("etcd_cluster.demo")?;
     let name = cluster["cluster"]["client_name"].as_str().ok_or("a name")?;
     let sibling = format!(
-        "openssl req -x509 -newkey rsa:2048 -nodes -keyout sibling.key -out sibling.crt -subj /CN=sibling \
-         -CA corp-root.crt -CAkey corp-root.key -addext subjectAltName=DNS:{name} \
+        "openssl req -x509 -newkey rsa:2048 -nodes -keyout sibling.key -out sibling.crt -subj \
+         /CN=sibling -CA corp-root.crt -CAkey corp-root.key -addext subjectAltName=DNS:{name} \
          -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth"
     );
     shell(first, &sibling)?;
@@ -145,8 +145,9 @@ resource "etcd_step_ca" "main" {{
 /// An RSA intermediate in PKCS #1, and an EC root in SEC 1 that is preceded by its parameters.
 const EXISTING: &str = "
 openssl genrsa -traditional -out ca.key 2048
-openssl req -x509 -key ca.key -out ca.crt -days 1825 -subj '/DC=example/DC=corp/CN=etcd' \
-  -CA corp-root.crt -CAkey corp-root.key -addext basicConstraints=critical,CA:TRUE,pathlen:0
+openssl req -x509 -key ca.key -out ca.crt -days 1825 -subj '/DC=example/DC=corp/CN=etcd' -CA \
+                        corp-root.crt -CAkey corp-root.key -addext \
+                        basicConstraints=critical,CA:TRUE,pathlen:0
 openssl ecparam -name secp384r1 -genkey -out ec.key
 openssl req -x509 -key ec.key -out ec.crt -days 1825 -subj /CN=etcd-ca
 ";
@@ -185,10 +186,7 @@ resource "etcd_backup_schedule" "ca" {{
     site.write("backup.tf", &schedule)?;
     site.apply()?.expect_ok();
     let tested = shell(host, "/opt/etcd-node/current/etcd-node rehearse ca")?;
-    assert!(
-        tested.contains("its keys can sign and chain to the root"),
-        "{tested}"
-    );
+    assert!(tested.contains("its keys can sign and chain to the root"), "{tested}");
     Ok(())
 }
 
@@ -204,23 +202,17 @@ mod soak {
             "nameConstraints=critical,permitted;DNS:corp.example,permitted;IP:{}/255.255.255.255",
             host.address()
         );
-        shell(
-            host,
-            &format!("{} -addext '{constraints}'", COMPANY_ROOT.trim()),
-        )?;
+        shell(host, &format!("{} -addext '{constraints}'", COMPANY_ROOT.trim()))?;
         let domain = "certificate_domain = \"corp.example\"";
         let configure = |ca_line: &str, cluster_line: &str| {
             let ca = format!(
-                "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n nodes = {{ 1 = {{ host = \"{}\" }} }}\n active_node = \"1\"\n \
-             import_certificate = file(\"corp-root.crt\")\n import_key = file(\"corp-root.key\")\n {ca_line}\n}}\n",
+                "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n nodes = {{ 1 = {{ host \
+                 = \"{}\" }} }}\n active_node = \"1\"\n import_certificate = \
+                 file(\"corp-root.crt\")\n import_key = file(\"corp-root.key\")\n {ca_line}\n}}\n",
                 host.address()
             );
-            let cluster = cluster(
-                "demo",
-                "main",
-                host,
-                &format!("http_gateway = true\n{cluster_line}"),
-            );
+            let cluster =
+                cluster("demo", "main", host, &format!("http_gateway = true\n{cluster_line}"));
             site.write("main.tf", &format!("{}{ca}{cluster}", site.head()))
         };
         download(&site, host, "corp-root.crt")?;
@@ -230,16 +222,11 @@ mod soak {
         site.plan()?
             .expect_output("would contain 127.0.0.1, ::1, localhost, main.ca.etcd.internal.");
         configure(domain, "")?;
-        site.plan()?
-            .expect_output("demo.server.etcd.internal, etcd-demo-1, localhost.");
+        site.plan()?.expect_output("demo.server.etcd.internal, etcd-demo-1, localhost.");
         configure(domain, domain)?;
         site.apply()?.expect_ok();
         renew(host, "demo", "main")?;
-        verify(
-            host,
-            "demo",
-            ["corp-root.crt", "/etc/etcd/ssl/main-root_ca.crt"],
-        )?;
+        verify(host, "demo", ["corp-root.crt", "/etc/etcd/ssl/main-root_ca.crt"])?;
         site.member(1).etcdctl(&["put", "a", "1"])?;
         site.expect_no_change()?;
         site.down()
@@ -295,18 +282,19 @@ resource "etcd_step_ca" "ec" {{
         shell(host, "rm ec.key")?;
         site.expect_no_change()?;
 
-        for (cluster, ca, port, original) in [
-            ("demo", "main", 2379, "corp-root.crt"),
-            ("other", "ec", 2479, "ec.crt"),
-        ] {
+        for (cluster, ca, port, original) in
+            [("demo", "main", 2379, "corp-root.crt"), ("other", "ec", 2479, "ec.crt")]
+        {
             renew(host, cluster, ca)?;
             let root = format!("/etc/etcd/ssl/{ca}-root_ca.crt");
             verify(host, cluster, [original, &root])?;
             // The helper signs this one itself.
             let issue = format!(
-            "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout my.key -subj /CN=any |
+            "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout my.key \
+             -subj /CN=any |
                /opt/etcd-node/current/etcd-node issue --cluster {cluster} --ca {ca} > my.pem
-             etcdctl --endpoints https://127.0.0.1:{port} --cacert {root} --cert my.pem --key my.key put a b"
+             etcdctl --endpoints https://127.0.0.1:{port} --cacert {root} --cert my.pem --key \
+             my.key put a b"
         );
             shell(host, &issue)?;
         }

@@ -20,13 +20,11 @@ fn rebuild(name: &str, version: &str) -> Outcome {
     site.apply()?.expect_ok();
     let (first, second) = (site.member(1), site.member(2));
     first.etcdctl(&["put", "color", "evergreen"])?;
-    let flip = "db=/var/lib/etcd/etcd-demo-2/member/snap/db; for at in $(grep -abo evergreen $db | cut -d: -f1); do \
-                printf o | dd of=$db bs=1 seek=$at conv=notrunc; done";
+    let flip = "db=/var/lib/etcd/etcd-demo-2/member/snap/db; for at in $(grep -abo evergreen $db \
+                | cut -d: -f1); do printf o | dd of=$db bs=1 seek=$at conv=notrunc; done";
     until("etcd finds the flipped byte", || {
         second.host.root_text(&["sh", "-c", flip]).is_ok()
-            && first
-                .etcdctl(&["alarm", "list"])
-                .is_ok_and(|alarms| alarms.contains("CORRUPT"))
+            && first.etcdctl(&["alarm", "list"]).is_ok_and(|alarms| alarms.contains("CORRUPT"))
     })?;
     let rebuilt = site.apply()?;
     rebuilt.expect_ok();
@@ -63,14 +61,10 @@ mod soak {
         members[0].etcdctl(&["put", "color", "green"])?;
         members[0].etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
         everywhere("mkdir /srv/etcd-wal; mount -t tmpfs wal /srv/etcd-wal")?;
-        let disks = code(
-            "docs/guides/change-members.md",
-            "## Move data to other disks",
-            "terraform",
-        )?;
+        let disks =
+            code("docs/guides/change-members.md", "## Move data to other disks", "terraform")?;
         site.write("main.tf", &site.with(&disks.concat())?)?;
-        site.plan()?
-            .expect_output_at("cannot hold the data of a member", "wal_dir");
+        site.plan()?.expect_output_at("cannot hold the data of a member", "wal_dir");
         everywhere("chmod 755 /srv/etcd-wal")?;
         while_writing(&members, || {
             let moved = site.apply()?;
@@ -80,16 +74,17 @@ mod soak {
             );
             Ok(())
         })?;
-        let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; \
-                    test ! -e /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd/etcd-demo-$0";
+        let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db \
+                        /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; test ! -e \
+                        /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd/etcd-demo-$0";
         everywhere(is_there)?;
         everywhere("ls /var/lib/etcd/deleted/etcd-demo-$0-*/member/snap/db")?;
         site.expect_no_change()?;
 
         // A member with a WAL but no database does not start. Its data directory is a separate file
         // system from here on.
-        let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch /srv/etcd/etcd-demo-3/junk; \
-                ! systemctl start etcd-demo-3";
+        let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch \
+                    /srv/etcd/etcd-demo-3/junk; ! systemctl start etcd-demo-3";
         members[2].host.root_text(&["sh", "-ec", lost])?;
         let repaired = site.apply()?;
         repaired.expect_ok();

@@ -1,4 +1,5 @@
-//! The routes by which archives and the helper reach hosts, observed as bytes on the controller's link.
+//! The routes by which archives and the helper reach hosts, observed as bytes on the controller's
+//! link.
 
 use std::{error::Error, fs, path::PathBuf, process::Command, sync::Arc};
 
@@ -17,9 +18,7 @@ fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box
     let link = Link::unlimited();
     let known_hosts = site.directory().join("known_hosts");
     let proxies = link.connect(site.hosts(), &known_hosts)?;
-    let proxies = proxies
-        .iter()
-        .map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }));
+    let proxies = proxies.iter().map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }));
     let addresses = site.hosts().iter().map(Host::address);
     site.write("main.tf", include_str!("../lab/bench/far.tf"))?;
     site.set(&json!({
@@ -38,9 +37,7 @@ fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box
 fn run_logged(site: &Site, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
     let log = site.directory().join("delivery.log");
     let mut command = site.command(arguments)?;
-    command
-        .env("TF_LOG_PROVIDER", "info")
-        .env("TF_LOG_PATH", &log);
+    command.env("TF_LOG_PROVIDER", "info").env("TF_LOG_PATH", &log);
     Run::from(command.output()?).expect_ok();
     Ok(fs::read_to_string(log)?)
 }
@@ -48,9 +45,7 @@ fn run_logged(site: &Site, arguments: &[&str]) -> Result<String, Box<dyn Error>>
 /// How many lines of a log contain all `parts`.
 fn count(log: &str, parts: &[&str]) -> usize {
     let lines = log.lines();
-    lines
-        .filter(|line| parts.iter().all(|part| line.contains(part)))
-        .count()
+    lines.filter(|line| parts.iter().all(|part| line.contains(part))).count()
 }
 
 /// How many archives took each route, in the order upload, relay, direct.
@@ -98,13 +93,7 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     let (site, _) = site("relay")?;
     // It listens on the controller's loopback interface.
     let mirror = crate::downloads::Mirror::new(site.archives())?;
-    expect_uploads(
-        &site,
-        "direct",
-        &mirror.url(),
-        &[STEP_CA, STEP, ETCD],
-        [3, 2, 0],
-    )?;
+    expect_uploads(&site, "direct", &mirror.url(), &[STEP_CA, STEP, ETCD], [3, 2, 0])?;
     site.down()
 }
 
@@ -113,21 +102,20 @@ mod soak {
 
     #[test]
     fn archives_that_cannot_be_relayed_are_uploaded() -> Outcome {
-        // Padding after the gzip stream makes the recompression of etcd fail. The first checksum of a file counts.
+        // Padding after the gzip stream makes the recompression of etcd fail. The first checksum of
+        // a file counts.
         const COPY_AND_PAD: &str = r#"mkdir "$1"; cp --parents "$2" "$3" "$4" "$1"
         truncate --size +512 "$1/$2"; sha256sum "$1/$2" | cat - SHA256SUMS > "$1/SHA256SUMS""#;
-        // Only a relay connects two ephemeral ports. TCP is given by number, because the hosts have no /etc/protocols.
+        // Only a relay connects two ephemeral ports. TCP is given by number, because the hosts have
+        // no /etc/protocols.
         const BLOCK_RELAY: &str =
             "ip rule add ipproto 6 sport 32768-65534 dport 32768-65534 prohibit";
         let (mut site, _) = site("fallback")?;
         let mirror = site.directory().join("mirror");
         let mut copy = Command::new("sh");
-        copy.args(["-ec", COPY_AND_PAD, "sh"])
-            .arg(&mirror)
-            .args([ETCD, STEP_CA, STEP]);
+        copy.args(["-ec", COPY_AND_PAD, "sh"]).arg(&mirror).args([ETCD, STEP_CA, STEP]);
         Run::from(copy.current_dir(site.archives()).output()?).expect_ok();
-        site.environment
-            .push(("ETCD_DOWNLOAD_SHA256SUMS", mirror.join("SHA256SUMS")));
+        site.environment.push(("ETCD_DOWNLOAD_SHA256SUMS", mirror.join("SHA256SUMS")));
         site.hosts()[1].root_text(&["sh", "-c", BLOCK_RELAY])?;
         let _link = configure(&site, "relay", &mirror.display().to_string())?;
 
@@ -161,7 +149,8 @@ mod soak {
         assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
         assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
 
-        // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
+        // The CA is planned first, so its host offers the helper. It drops its replies to the
+        // second, and the third has no bash.
         let second = hosts[1].address().to_string();
         hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
         hosts[2].root_text(&[

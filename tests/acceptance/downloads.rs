@@ -42,10 +42,7 @@ impl Mirror {
     /// Serves `archives` until the tests end.
     pub(crate) fn new(archives: &Path) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let mirror = Self {
-            address: listener.local_addr()?,
-            state: Arc::default(),
-        };
+        let mirror = Self { address: listener.local_addr()?, state: Arc::default() };
         let (state, archives) = (mirror.state.clone(), archives.to_owned());
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -77,11 +74,7 @@ impl Mirror {
 fn answer(stream: TcpStream, archives: &Path, state: &Mutex<State>) -> io::Result<()> {
     let mut lines = BufReader::new(stream.try_clone()?).lines();
     let first = lines.next().transpose()?.unwrap_or_default();
-    while lines
-        .next()
-        .transpose()?
-        .is_some_and(|line| !line.is_empty())
-    {}
+    while lines.next().transpose()?.is_some_and(|line| !line.is_empty()) {}
     let mut words = first.split(' ');
     let (method, path) = (
         words.next().unwrap_or_default(),
@@ -117,10 +110,7 @@ fn answer(stream: TcpStream, archives: &Path, state: &Mutex<State>) -> io::Resul
         body.clear();
     }
     let mut stream = stream;
-    write!(
-        stream,
-        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-    )?;
+    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n")?;
     stream.write_all(&body)
 }
 
@@ -187,31 +177,17 @@ mod soak {
         let [first, second] = site.hosts() else {
             return Err("two hosts".into());
         };
-        site.write(
-            "main.tf",
-            &configuration(&site, &mirror, "a", [first, second]),
-        )?;
+        site.write("main.tf", &configuration(&site, &mirror, "a", [first, second]))?;
         site.init()?;
 
-        // Errors include the URL, and leave no file that a later apply could mistake for a valid one.
+        // Errors include the URL, and leave no file that a later apply could mistake for a valid
+        // one.
         let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
         let url = format!("{}{archive}", mirror.url());
         for (words, fault, messages) in [
-            (
-                "step-ca_linux",
-                Fault::Unavailable,
-                format!("fetching {url} returned status 503"),
-            ),
-            (
-                "step-ca_linux",
-                Fault::Cut,
-                format!("fetching {url} failed"),
-            ),
-            (
-                "step-ca_linux",
-                Fault::Exchanged,
-                format!("SHA-256 of {url} is"),
-            ),
+            ("step-ca_linux", Fault::Unavailable, format!("fetching {url} returned status 503")),
+            ("step-ca_linux", Fault::Cut, format!("fetching {url} failed")),
+            ("step-ca_linux", Fault::Exchanged, format!("SHA-256 of {url} is")),
         ] {
             mirror.fail(words, fault, usize::MAX);
             let apply = site.apply()?;
@@ -234,10 +210,7 @@ mod soak {
         let apply = |directory: &str| -> Result<Child, Box<dyn std::error::Error>> {
             let chdir = format!("-chdir={directory}");
             let mut command = site.command(&[&chdir, "apply", "-auto-approve", "-no-color"])?;
-            Ok(command
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()?)
+            Ok(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?)
         };
         for apply in [apply(".")?, apply("b")?] {
             let output = apply.wait_with_output()?;
@@ -256,11 +229,7 @@ mod soak {
         for host in [first, second] {
             assert_eq!(
                 laid_down(host)?,
-                once(&[
-                    "/opt/etcd/3.5.35",
-                    "/opt/step-ca/0.30.2",
-                    "/opt/step/0.30.2"
-                ]),
+                once(&["/opt/etcd/3.5.35", "/opt/step-ca/0.30.2", "/opt/step/0.30.2"]),
                 "on {}",
                 host.host_name()
             );

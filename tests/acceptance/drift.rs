@@ -16,19 +16,18 @@ struct Case {
 
 const CASES: [Case; 22] = [
     Case {
-        script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml",
+        script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' \
+                 /etc/etcd/etcd-demo-2-conf.yaml",
         messages: &["heartbeat-interval is 300, expected 250"],
     },
     Case {
-        script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml \
-                 && systemctl restart etcd-demo-2",
-        messages: &[
-            "heartbeat-interval is 300, expected 250",
-            "restart node 2; ",
-        ],
+        script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' \
+                 /etc/etcd/etcd-demo-2-conf.yaml && systemctl restart etcd-demo-2",
+        messages: &["heartbeat-interval is 300, expected 250", "restart node 2; "],
     },
     Case {
-        script: "echo '# mine' >> /etc/systemd/system/etcd-demo-2.service && systemctl daemon-reload",
+        script: "echo '# mine' >> /etc/systemd/system/etcd-demo-2.service && systemctl \
+                 daemon-reload",
         messages: &["/etc/systemd/system/etcd-demo-2.service was edited"],
     },
     Case {
@@ -37,10 +36,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "systemctl disable --now etcd-demo-2",
-        messages: &[
-            "unit etcd-demo-2.service is disabled",
-            "unit etcd-demo-2.service is stopped",
-        ],
+        messages: &["unit etcd-demo-2.service is disabled", "unit etcd-demo-2.service is stopped"],
     },
     Case {
         script: "systemctl disable --now step-renew-demo-server.timer",
@@ -51,7 +47,8 @@ const CASES: [Case; 22] = [
         messages: &["/opt/etcd/3.5.35/etcdctl differs from the binary that was installed"],
     },
     Case {
-        script: "cp /opt/etcd/3.5.35/etcd /root/other && printf x >> /root/other && mv /root/other /opt/etcd/3.5.35/etcd && systemctl restart etcd-demo-2",
+        script: "cp /opt/etcd/3.5.35/etcd /root/other && printf x >> /root/other && mv \
+                 /root/other /opt/etcd/3.5.35/etcd && systemctl restart etcd-demo-2",
         messages: &[
             "/opt/etcd/3.5.35/etcd differs from the binary that was installed",
             "etcd-demo-2.service is not running the installed binary",
@@ -71,10 +68,10 @@ const CASES: [Case; 22] = [
         messages: &["/etc/etcd/issuers/main.json is missing"],
     },
     Case {
-        script: "cd /etc/etcd/ssl && for role in server peer; do \
-                 /opt/bin/step certificate create demo.$role.etcd.internal /tmp/foreign.crt \
-                 --key etcd-demo-2-$role.key --profile self-signed --subtle --force \
-                 --san demo.$role.etcd.internal && cat /tmp/foreign.crt > etcd-demo-2-$role.crt; done",
+        script: "cd /etc/etcd/ssl && for role in server peer; do /opt/bin/step certificate create \
+                 demo.$role.etcd.internal /tmp/foreign.crt --key etcd-demo-2-$role.key --profile \
+                 self-signed --subtle --force --san demo.$role.etcd.internal && cat \
+                 /tmp/foreign.crt > etcd-demo-2-$role.crt; done",
         messages: &[
             "etcd-demo-2-server.crt was not issued by main",
             "etcd-demo-2-peer.crt was not issued by main",
@@ -87,10 +84,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "chmod 0 /etc/etcd/ssl/etcd-demo-2-server.crt /etc/etcd/issuers/main.json",
-        messages: &[
-            "etcd-demo-2-server.crt has mode 0000",
-            "main.json has mode 0000",
-        ],
+        messages: &["etcd-demo-2-server.crt has mode 0000", "main.json has mode 0000"],
     },
     Case {
         script: "chgrp root /etc/etcd/etcd-demo-2-conf.yaml",
@@ -98,10 +92,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "rm -rf /opt/etcd-node",
-        messages: &[
-            "which renews certificates, is missing",
-            "prepare the host of node 2",
-        ],
+        messages: &["which renews certificates, is missing", "prepare the host of node 2"],
     },
     Case {
         script: "rm /opt/bin/etcd-3.5.35 && chmod 0700 /opt/bin",
@@ -120,7 +111,8 @@ const CASES: [Case; 22] = [
         ],
     },
     Case {
-        script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL etcd-demo-2",
+        script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL \
+                 etcd-demo-2",
         messages: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
     },
     // It causes a crash only at the next start. Until then this is the only sign.
@@ -136,23 +128,14 @@ const CASES: [Case; 22] = [
         ],
     },
     Case {
-        script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /etc/etcd && \
-                 systemctl kill -s KILL etcd-demo-2",
-        messages: &[
-            "/opt/etcd/3.5.35/etcd has mode 0000",
-            "/etc/etcd has mode 0700",
-        ],
+        script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /etc/etcd && systemctl kill -s KILL \
+                 etcd-demo-2",
+        messages: &["/opt/etcd/3.5.35/etcd has mode 0000", "/etc/etcd has mode 0700"],
     },
 ];
 
 fn pid(host: &Host, key: &str) -> Result<String, Box<dyn std::error::Error>> {
-    Ok(host.root_text(&[
-        "systemctl",
-        "show",
-        "-P",
-        "MainPID",
-        &format!("etcd-demo-{key}"),
-    ])?)
+    Ok(host.root_text(&["systemctl", "show", "-P", "MainPID", &format!("etcd-demo-{key}")])?)
 }
 
 /// Issues a backdated certificate. `$1` is the role, and the other arguments are names.
@@ -266,11 +249,7 @@ mod soak {
             assert_eq!(site.state(CLUSTER)?["status"], "ready", "after `{script}`");
             site.expect_no_change()?;
             // No other member was touched.
-            assert_eq!(
-                [pid(first, "1")?, pid(third, "3")?],
-                others,
-                "after `{script}`"
-            );
+            assert_eq!([pid(first, "1")?, pid(third, "3")?], others, "after `{script}`");
         }
         site.down()
     }
@@ -283,8 +262,8 @@ mod soak {
         let directory = "/etc/systemd/system/etcd-demo-2.service.d";
         let drop_in = |line: &str| {
             let script = format!(
-                "mkdir -p {directory} && printf '[Service]\\n{line}\\n' > {directory}/mine.conf && \
-             systemctl daemon-reload"
+                "mkdir -p {directory} && printf '[Service]\\n{line}\\n' > {directory}/mine.conf \
+                 && systemctl daemon-reload"
             );
             second.root_text(&["sh", "-ec", &script])
         };
@@ -319,8 +298,9 @@ mod soak {
         ])?;
         // Without either, the host is not touched, and the remedy is reported once.
         let before = pid(second, "2")?;
-        let script = "mkdir /root/kept && mv /etc/etcd-node/ledger.json /root/kept/copy && \
-                  cp -a /var/lib/etcd-node/ledger.json /root/kept/ && : > /var/lib/etcd-node/ledger.json";
+        let script = "mkdir /root/kept && mv /etc/etcd-node/ledger.json /root/kept/copy && cp -a \
+                      /var/lib/etcd-node/ledger.json /root/kept/ && : > \
+                      /var/lib/etcd-node/ledger.json";
         second.root_text(&["sh", "-ec", script])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
@@ -331,8 +311,8 @@ mod soak {
             run.expect_output("is missing from the ledger on");
             run.expect_output("from a backup (its second copy is");
         }
-        // A removal would leave the member running and release files that other resources on the host
-        // need.
+        // A removal would leave the member running and release files that other resources on the
+        // host need.
         let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
         assert_ne!(destroy.code, 0, "{destroy}");
         destroy.expect_output("is missing from the ledger on");
@@ -351,10 +331,7 @@ mod soak {
         let site = Site::running("authority")?;
         let host = &site.hosts()[0];
         for (script, messages) in [
-            (
-                "systemctl disable --now step-ca",
-                &["unit step-ca.service is stopped"][..],
-            ),
+            ("systemctl disable --now step-ca", &["unit step-ca.service is stopped"][..]),
             (
                 "echo '# mine' >> /etc/systemd/system/step-ca.service && systemctl daemon-reload",
                 &["/etc/systemd/system/step-ca.service was edited"],
@@ -364,8 +341,8 @@ mod soak {
                 &["/etc/step-ca/config/ca.json was edited"],
             ),
             (
-                "chmod 0644 /etc/step-ca/secrets/root_ca_key && chmod 0755 /etc/step-ca/secrets && \
-             chown nobody /etc/step-ca/certs",
+                "chmod 0644 /etc/step-ca/secrets/root_ca_key && chmod 0755 /etc/step-ca/secrets \
+                 && chown nobody /etc/step-ca/certs",
                 &[
                     "/etc/step-ca/secrets has the wrong owner or an unsafe mode",
                     "/etc/step-ca/secrets/root_ca_key has the wrong owner",
@@ -386,7 +363,8 @@ mod soak {
             ),
             // The key of the root may be kept elsewhere.
             (
-                "mv /etc/step-ca/secrets/root_ca_key /root/ && sed -i 's/17520h/8760h/' /etc/step-ca/config/ca.json",
+                "mv /etc/step-ca/secrets/root_ca_key /root/ && sed -i 's/17520h/8760h/' \
+                 /etc/step-ca/config/ca.json",
                 &["/etc/step-ca/config/ca.json was edited"],
             ),
         ] {
@@ -405,11 +383,7 @@ mod soak {
         site.apply()?.expect_ok();
         // It is retried for a minute, not for the timeout of the whole change.
         let good = std::fs::read_to_string(site.directory().join("main.tf"))?;
-        host.root_text(&[
-            "sh",
-            "-ec",
-            "mv /opt/bin/step-ca /root/link; systemctl stop step-ca",
-        ])?;
+        host.root_text(&["sh", "-ec", "mv /opt/bin/step-ca /root/link; systemctl stop step-ca"])?;
         let changed = site.with("server_sans         = [\"etcd.example\"]")?;
         site.write("main.tf", &changed)?;
         let apply = site.run(&["apply", "-refresh=false", "-auto-approve", "-no-color"])?;
@@ -451,17 +425,16 @@ mod soak {
             assert!(text.contains("value"), "{text}");
             Ok(())
         };
-        // The ledger and its copy are lost and there is no backup. The error names the command to run.
+        // The ledger and its copy are lost and there is no backup. The error names the command to
+        // run.
         run("rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json")?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         run(&command(&plan, "systemctl disable --now "))?;
         back()?;
         // The same applies to a ledger of an earlier cluster with this name.
-        run(
-            "sed -i 's/\"id\": *\"[0-9a-f]*\"/\"id\": \"00000000deadbeef\"/' \
-         /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
-        )?;
+        run("sed -i 's/\"id\": *\"[0-9a-f]*\"/\"id\": \"00000000deadbeef\"/' \
+             /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json")?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("Another cluster demo is on");
@@ -477,9 +450,7 @@ mod soak {
         site.hosts()[2].kill()?;
         // It may have been the leader.
         for member in [1, 2].map(|number| site.member(number)) {
-            until("the others have a leader", || {
-                member.etcdctl(&["endpoint", "health"]).is_ok()
-            })?;
+            until("the others have a leader", || member.etcdctl(&["endpoint", "health"]).is_ok())?;
         }
         // With the example's postcondition, the plan reports it.
         let plan = site.plan()?;
@@ -521,9 +492,7 @@ mod soak {
         assert_eq!(timer, "active");
         site.hosts()[2].boot()?;
         let member = site.member(3);
-        until("the member responds again", || {
-            member.etcdctl(&["endpoint", "health"]).is_ok()
-        })?;
+        until("the member responds again", || member.etcdctl(&["endpoint", "health"]).is_ok())?;
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         site.expect_no_change()?;

@@ -24,11 +24,7 @@ fn of_resource(directory: &Path) -> Result<Vec<(String, String)>, Box<dyn Error>
         if path.extension().is_some_and(|extension| extension == "tf") {
             let text = fs::read_to_string(&path)?;
             let has = |block: &str| text.contains(&format!("\n{block} "));
-            let before = if has("provider") {
-                terraform
-            } else {
-                &provider
-            };
+            let before = if has("provider") { terraform } else { &provider };
             let after = if has("resource") { "" } else { &resource };
             let text = format!("{before}\n{text}\n{after}");
             found.push((path.display().to_string(), text));
@@ -205,10 +201,7 @@ mod soak {
             fs::write(newcomer.home().join("main.tf"), newcomer.read(&text))?;
             newcomer.follow("tofu init")?.expect_ok();
             let plan = newcomer.follow("TF_VAR_sudo_password=unused tofu plan")?;
-            assert!(
-                plan.is_ok() && plan.text.contains("Plan: "),
-                "{name}: {plan}"
-            );
+            assert!(plan.is_ok() && plan.text.contains("Plan: "), "{name}: {plan}");
             // An unreachable host would cause one.
             assert!(!plan.text.contains("Warning:"), "{name}: {plan}");
         }

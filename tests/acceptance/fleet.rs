@@ -12,19 +12,13 @@ use tests::{
 const GUIDE: &str = "docs/guides/many-clusters.md";
 
 fn members<'a>(site: &'a Site, cluster: &'a str, port: u16) -> [Member<'a>; 3] {
-    [1, 2, 3].map(|number| Member {
-        cluster,
-        port,
-        ..site.member(number)
-    })
+    [1, 2, 3].map(|number| Member { cluster, port, ..site.member(number) })
 }
 
 fn processes(members: &[Member<'_>]) -> Result<Vec<String>, Box<dyn Error>> {
     let of = |member: &Member<'_>| {
         let unit = format!("etcd-{}-{}", member.cluster, member.key);
-        Ok(member
-            .host
-            .root_text(&["systemctl", "show", "-P", "MainPID", &unit])?)
+        Ok(member.host.root_text(&["systemctl", "show", "-P", "MainPID", &unit])?)
     };
     members.iter().map(of).collect()
 }
@@ -46,14 +40,11 @@ mod soak {
         let modules = Path::new(env!("CARGO_MANIFEST_DIR")).join("../terragrunt-examples/modules");
         symlink(modules, site.directory().join("modules"))?;
         let quickstart = fs::read_to_string(site.directory().join("main.tf"))?;
-        let (with_ca, _) = quickstart
-            .split_once("resource \"etcd_cluster\"")
-            .ok_or("no cluster")?;
+        let (with_ca, _) =
+            quickstart.split_once("resource \"etcd_cluster\"").ok_or("no cluster")?;
         site.write("main.tf", with_ca)?;
         // The clusters start with an older default, which is then upgraded.
-        let map = code(GUIDE, "## One map", "terraform")?
-            .concat()
-            .replace("3.7.3", "3.5.35");
+        let map = code(GUIDE, "## One map", "terraform")?.concat().replace("3.7.3", "3.5.35");
         site.write("map.tf", &map.replace("snapshot_count", "snapshots"))?;
         site.init()?;
         site.plan()?.expect_output("Unknown settings: snapshots");
@@ -62,8 +53,9 @@ mod soak {
         let [k8s, events, config] = [("k8s", 2379), ("events", 2479), ("config", 2579)]
             .map(|(name, port)| members(&site, name, port));
 
-        let broken = "cd /etc/systemd/system && systemctl stop etcd-events-1 && mkdir etcd-events-1.service.d && printf \
-                  '[Service]\\nExecStartPre=false\\n' > etcd-events-1.service.d/no.conf && systemctl daemon-reload";
+        let broken = "cd /etc/systemd/system && systemctl stop etcd-events-1 && mkdir \
+                      etcd-events-1.service.d && printf '[Service]\\nExecStartPre=false\\n' > \
+                      etcd-events-1.service.d/no.conf && systemctl daemon-reload";
         let map = map.replace("3.5.35", "3.6.16").replace("20000", "30000");
         unnoticed(&k8s, || {
             site.hosts()[0].root_text(&["sh", "-c", broken])?;
@@ -97,10 +89,7 @@ mod soak {
             site.directory().join("events.db"),
         )?;
         let restore = "2480, restore = { from = \"./events.db\", trigger = \"now\" }";
-        site.write(
-            "map.tf",
-            &map.replace("wave = 2", "wave = 3").replace("2480", restore),
-        )?;
+        site.write("map.tf", &map.replace("wave = 2", "wave = 3").replace("2480", restore))?;
         unnoticed(&k8s, || {
             site.apply()?.expect_ok();
             Ok(())

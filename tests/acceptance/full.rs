@@ -31,7 +31,8 @@ mod soak {
 
     /// Leaves 90 MB of free space in each database.
     const FRAGMENT: &str = "head -c 1000000 /dev/urandom > /root/value; cd /etc/etcd/ssl
-        export ETCDCTL_CACERT=root_ca.crt ETCDCTL_CERT=etcd-demo-1-client.crt ETCDCTL_KEY=etcd-demo-1-client.key
+        export ETCDCTL_CACERT=root_ca.crt ETCDCTL_CERT=etcd-demo-1-client.crt \
+                            ETCDCTL_KEY=etcd-demo-1-client.key
         for write in $(seq 91); do /opt/bin/etcdctl put large < /root/value; done
         /opt/bin/etcdctl compact 92 --physical";
 
@@ -41,33 +42,25 @@ mod soak {
         let (hosts, without) = (site.hosts(), site.with("")?);
         // Half a day away, whenever the test runs.
         let hour = (std::time::UNIX_EPOCH.elapsed()?.as_secs() / 3600 + 12) % 24;
-        site.write(
-            "main.tf",
-            &site.with(&format!("defragmentation_hour = {hour}"))?,
-        )?;
+        site.write("main.tf", &site.with(&format!("defragmentation_hour = {hour}"))?)?;
         site.apply()?.expect_ok();
         hosts[0].root_text(&["sh", "-ec", FRAGMENT])?;
         let messages = |host: &lab::Host, words: &str| {
-            let run = "systemctl reset-failed; systemctl start defragment-etcd-demo; tail -n 1 /var/lib/etcd-node/log.jsonl";
+            let run = "systemctl reset-failed; systemctl start defragment-etcd-demo; tail -n 1 \
+                       /var/lib/etcd-node/log.jsonl";
             until(words, || {
-                host.root_text(&["sh", "-ec", run])
-                    .is_ok_and(|printed| printed.contains(words))
+                host.root_text(&["sh", "-ec", run]).is_ok_and(|printed| printed.contains(words))
             })
         };
         while_writing(&[site.member(1), site.member(2)], || {
             hosts[2].root_text(&["systemctl", "stop", "etcd-demo-3"])?;
             messages(&hosts[0], "postponed: etcd-demo-3 is not healthy")?;
             hosts[2].root_text(&["systemctl", "start", "etcd-demo-3"])?;
-            hosts
-                .iter()
-                .try_for_each(|host| messages(host, "defragmented from "))
+            hosts.iter().try_for_each(|host| messages(host, "defragmented from "))
         })?;
         site.write("main.tf", &without)?;
         site.apply()?.expect_ok();
-        assert_eq!(
-            hosts[0].root_text(&["find", "/etc/systemd", "-name", "defragment-*"])?,
-            ""
-        );
+        assert_eq!(hosts[0].root_text(&["find", "/etc/systemd", "-name", "defragment-*"])?, "");
         site.expect_no_change()?;
         site.down()
     }

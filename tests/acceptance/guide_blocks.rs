@@ -14,10 +14,7 @@ fn guides() -> Result<Vec<(String, String)>, Box<dyn Error>> {
     let mut guides = Vec::new();
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guides"))? {
         let entry = entry?;
-        guides.push((
-            entry.file_name().display().to_string(),
-            fs::read_to_string(entry.path())?,
-        ));
+        guides.push((entry.file_name().display().to_string(), fs::read_to_string(entry.path())?));
     }
     Ok(guides)
 }
@@ -26,18 +23,9 @@ fn guides() -> Result<Vec<(String, String)>, Box<dyn Error>> {
 fn commands_and_yaml_are_well_formed() -> Outcome {
     let mut commands = 0;
     for (name, text) in guides()? {
-        let known: usize = LANGUAGES
-            .iter()
-            .map(|language| blocks(&text, language).len())
-            .sum();
-        let fences = text
-            .lines()
-            .filter(|line| line.trim_start().starts_with("```"));
-        assert_eq!(
-            fences.count(),
-            2 * known,
-            "{name} has a block in another language"
-        );
+        let known: usize = LANGUAGES.iter().map(|language| blocks(&text, language).len()).sum();
+        let fences = text.lines().filter(|line| line.trim_start().starts_with("```"));
+        assert_eq!(fences.count(), 2 * known, "{name} has a block in another language");
         for block in blocks(&text, "yaml") {
             for event in saphyr_parser::Parser::new_from_str(&block) {
                 event.map_err(|error| format!("{name}: {error}\n{block}"))?;
@@ -88,19 +76,23 @@ fn context() -> String {
     for name in ["main", "next", "k8s"] {
         let _ = writeln!(
             text,
-            "resource \"etcd_step_ca\" \"{name}\" {{\nname = \"{name}\"\nnodes = var.unknown\nactive_node = \"1\"\n}}"
+            "resource \"etcd_step_ca\" \"{name}\" {{\nname = \"{name}\"\nnodes = \
+             var.unknown\nactive_node = \"1\"\n}}"
         );
     }
     for name in ["k8s", "demo"] {
         let _ = writeln!(
             text,
-            "resource \"etcd_cluster\" \"{name}\" {{\nname = \"{name}\"\nnodes = var.unknown\nissuer = etcd_step_ca.main.issuer\n}}"
+            "resource \"etcd_cluster\" \"{name}\" {{\nname = \"{name}\"\nnodes = \
+             var.unknown\nissuer = etcd_step_ca.main.issuer\n}}"
         );
     }
-    text + "resource \"etcd_backup_schedule\" \"partial\" {\nname = \"k8s\"\ncluster = etcd_cluster.k8s.cluster\nsecrets_version = 1\n}\n"
+    text + "resource \"etcd_backup_schedule\" \"partial\" {\nname = \"k8s\"\ncluster = \
+            etcd_cluster.k8s.cluster\nsecrets_version = 1\n}\n"
 }
 
-/// Blocks that need other providers, modules or files, or that configure something else. Only their syntax is checked here.
+/// Blocks that need other providers, modules or files, or that configure something else. Only their
+/// syntax is checked here.
 const ELSEWHERE: [&str; 8] = [
     "proxmox_",
     "tls_private_key",
@@ -168,19 +160,14 @@ fn without_placeholders(block: &str) -> String {
 fn variables(block: &str) -> String {
     let uses = block.split("var.").skip(1);
     let names = uses.filter_map(|rest| {
-        rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
-            .next()
+        rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next()
     });
-    let mut declarations: Vec<String> = names
-        .map(|name| format!("variable \"{name}\" {{"))
-        .collect();
+    let mut declarations: Vec<String> =
+        names.map(|name| format!("variable \"{name}\" {{")).collect();
     declarations.retain(|declaration| !block.contains(declaration));
     declarations.sort();
     declarations.dedup();
-    declarations
-        .into_iter()
-        .map(|declaration| declaration + "}\n")
-        .collect()
+    declarations.into_iter().map(|declaration| declaration + "}\n").collect()
 }
 
 /// Puts a fragment into the first block whose schema has its first name.
@@ -191,9 +178,7 @@ fn completed(block: &str) -> String {
     }
     let has = |schema: &model::Block| {
         let attributes = schema.attributes.iter().map(|attribute| attribute.name);
-        attributes
-            .chain(schema.blocks.iter().map(|nested| nested.name))
-            .any(|name| name == first)
+        attributes.chain(schema.blocks.iter().map(|nested| nested.name)).any(|name| name == first)
     };
     let resources = EtcdProvider::new().resources();
     let is_of = |kind: &str| {
@@ -225,7 +210,8 @@ fn split(text: &str, context: &str) -> (String, String) {
     for block in text.split_inclusive("\n}\n") {
         let header = block.lines().find(|line| line.ends_with('{'));
         if context.lines().any(|line| Some(line) == header) {
-            // An override file cannot have a postcondition. The tests that apply the examples cover it.
+            // An override file cannot have a postcondition. The tests that apply the examples cover
+            // it.
             match block.split_once("\n  lifecycle {") {
                 Some((arguments, _)) => overriding.extend([arguments, "\n}\n"]),
                 None => overriding += block,

@@ -16,9 +16,8 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     newcomer.install()?;
     // The files that registries require.
     let stem = format!("terraform-provider-etcd_{}_", env!("CARGO_PKG_VERSION"));
-    let check = newcomer.follow(&format!(
-        "cd release && ls && sha256sum --strict -c {stem}SHA256SUMS"
-    ))?;
+    let check =
+        newcomer.follow(&format!("cd release && ls && sha256sum --strict -c {stem}SHA256SUMS"))?;
     check.expect_ok();
     for end in ["SHA256SUMS", "linux_amd64.zip", "manifest.json"] {
         check.expect_output(&format!("{stem}{end}"));
@@ -55,14 +54,10 @@ fn get_started_when_installed(
     newcomer: &Newcomer<'_>,
     change: impl FnOnce(String) -> String,
 ) -> Result<String, Box<dyn Error>> {
-    newcomer
-        .follow(&code(GUIDE, "## 3.", "shell")?[0])?
-        .expect_ok();
+    newcomer.follow(&code(GUIDE, "## 3.", "shell")?[0])?.expect_ok();
     let expected = newcomer.read(&change(code(GUIDE, "## 4.", "terraform")?.concat()));
     fs::write(newcomer.home().join("main.tf"), &expected)?;
-    newcomer
-        .follow(&code(GUIDE, "## 5.", "shell")?[0])?
-        .expect_ok();
+    newcomer.follow(&code(GUIDE, "## 5.", "shell")?[0])?.expect_ok();
     Ok(expected)
 }
 
@@ -96,16 +91,11 @@ mod soak {
         let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
         newcomer.follow("rm terraform.tfstate*")?.expect_ok();
-        newcomer
-            .follow(&code(RECOVERY, "## The state is lost", "shell")?[0])?
-            .expect_ok();
+        newcomer.follow(&code(RECOVERY, "## The state is lost", "shell")?[0])?.expect_ok();
         newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
 
         let write = |text: &str| fs::write(newcomer.home().join("main.tf"), text);
-        write(&expected.replace(
-            "\n  issuer ",
-            "\n  quota_backend_bytes = 4294967296\n  issuer ",
-        ))?;
+        write(&expected.replace("\n  issuer ", "\n  quota_backend_bytes = 4294967296\n  issuer "))?;
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
         change.expect_output("restart nodes 1, 2, 3 one at a time (the leader last)");
@@ -113,9 +103,7 @@ mod soak {
         applied.expect_ok();
         applied.expect_output("etcd_cluster k8s: restart node 2: done in ");
         write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
-        newcomer
-            .follow(&code(GUIDE, "## 8.", "shell")?[0])?
-            .expect_ok();
+        newcomer.follow(&code(GUIDE, "## 8.", "shell")?[0])?.expect_ok();
         site.down()
     }
 
@@ -125,17 +113,12 @@ mod soak {
         let site = Site::new("air-gap", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;
         newcomer.install()?;
-        newcomer
-            .follow(&code(GUIDE, "## 1.", "shell")?[0])?
-            .expect_ok();
+        newcomer.follow(&code(GUIDE, "## 1.", "shell")?[0])?.expect_ok();
         let directory = newcomer.home().join("etcd-mirror");
         let block = code(GUIDE, "## 2.", "terraform")?.concat();
         let block = block.replace("/srv/etcd-mirror", &directory.display().to_string());
         let (_, download) = block.split_once("{\n").ok_or("a block")?;
-        let inside = format!(
-            "provider \"etcd\" {{\n{}",
-            download.trim_end().trim_end_matches('}')
-        );
+        let inside = format!("provider \"etcd\" {{\n{}", download.trim_end().trim_end_matches('}'));
         newcomer.has_internet.set(false);
         get_started_when_installed(&newcomer, |text| {
             text.replacen("provider \"etcd\" {\n", &inside, 1)

@@ -88,10 +88,7 @@ pub(crate) fn apply_and_kill(
             assert!(status.success(), "an apply that was not killed: {text}");
             return Ok(false);
         }
-        assert!(
-            Instant::now() < end,
-            "an apply takes more than five minutes"
-        );
+        assert!(Instant::now() < end, "an apply takes more than five minutes");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -125,9 +122,7 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
     let host = &site.hosts()[0];
     let log = site.directory().join("provider.log");
     let mut cli = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
-    until("the creation has started", || {
-        !events(&log, Kill::Steps).is_empty()
-    })?;
+    until("the creation has started", || !events(&log, Kill::Steps).is_empty())?;
     let started = providers(&cli);
     assert!(!started.is_empty(), "the CLI runs a provider");
     cli.kill()?;
@@ -141,10 +136,7 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
         host.root_text(&["pgrep", "-x", "etcd-node"]).is_err()
     })?;
     let plan = site.plan()?;
-    assert!(
-        !plan.text.contains("tainted") && !plan.text.contains("replaced"),
-        "{plan}"
-    );
+    assert!(!plan.text.contains("tainted") && !plan.text.contains("replaced"), "{plan}");
     site.apply()?.expect_ok();
     assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
     site.expect_no_change()?;
@@ -154,16 +146,9 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
 /// Removes the cluster and kills the provider during the removal.
 fn destroy_and_kill(site: &Site, log: &Path) -> Outcome {
     let _ = fs::remove_file(log);
-    let arguments = [
-        "destroy",
-        "-auto-approve",
-        "-no-color",
-        "-target=etcd_cluster.demo",
-    ];
+    let arguments = ["destroy", "-auto-approve", "-no-color", "-target=etcd_cluster.demo"];
     let mut command = site.command(&arguments)?;
-    let log_at = command
-        .env("TF_LOG_PROVIDER", "debug")
-        .env("TF_LOG_PATH", log);
+    let log_at = command.env("TF_LOG_PROVIDER", "debug").env("TF_LOG_PATH", log);
     let mut cli = log_at.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     until("the removal has started", || {
         let text = fs::read_to_string(log).unwrap_or_default();
@@ -174,7 +159,8 @@ fn destroy_and_kill(site: &Site, log: &Path) -> Outcome {
     Ok(())
 }
 
-/// Each of these takes minutes. The default suite has the simulation, which interrupts each change at every call.
+/// Each of these takes minutes. The default suite has the simulation, which interrupts each change
+/// at every call.
 mod soak {
     use super::*;
 
@@ -203,9 +189,7 @@ mod soak {
         let site = Site::prepared("killed", vec![HostSpec::new(Release::Bookworm); 3])?;
         let kills = apply_with_kills(&site, Kill::Steps)?;
         assert!(kills > 8, "it was killed {kills} times");
-        let health = site
-            .member(1)
-            .etcdctl(&["endpoint", "health", "--cluster"])?;
+        let health = site.member(1).etcdctl(&["endpoint", "health", "--cluster"])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
         assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
         site.expect_no_change()?;

@@ -71,36 +71,19 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
             "user = \"root\"\n private_key_file = \"{key}\"\n known_hosts_file = \"{known_hosts}\""
         )
     };
-    let line = known
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .split(' ')
-        .nth(2)
-        .unwrap_or_default();
-    expect_plan_output(
-        &site,
-        &ssh(&empty.display().to_string()),
-        &["SHA256:", line],
-    )?;
+    let line = known.lines().next().unwrap_or_default().split(' ').nth(2).unwrap_or_default();
+    expect_plan_output(&site, &ssh(&empty.display().to_string()), &["SHA256:", line])?;
     let other = site.directory().join("other");
     let created = site.directory().join("key");
     let public = generate_key(&created)?;
     fs::write(&other, format!("{} {public}", site.hosts()[0].address()))?;
-    expect_plan_output(
-        &site,
-        &ssh(&other.display().to_string()),
-        &["SHA256:", line, "Hint:"],
-    )?;
+    expect_plan_output(&site, &ssh(&other.display().to_string()), &["SHA256:", line, "Hint:"])?;
     let wrong = ssh(&site.hosts()[0].known_hosts_file().display().to_string())
         .replace(&key, &created.display().to_string());
     expect_plan_output(
         &site,
         &wrong,
-        &[
-            "Authentication as root on",
-            "Nothing was changed on the host",
-        ],
+        &["Authentication as root on", "Nothing was changed on the host"],
     )?;
 
     // An existing resource is not assumed unchanged when another machine answers at its address.
@@ -178,9 +161,8 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
         return Err("two hosts".into());
     };
     let script = format!(
-        "echo 'ops:{PASSWORD}' | chpasswd && \
-         echo 'PasswordAuthentication yes' > /etc/ssh/sshd_config.d/00-passwords.conf && \
-         systemctl reload ssh"
+        "echo 'ops:{PASSWORD}' | chpasswd && echo 'PasswordAuthentication yes' > \
+         /etc/ssh/sshd_config.d/00-passwords.conf && systemctl reload ssh"
     );
     for host in [host, bastion] {
         host.root_text(&["sh", "-ec", &script])?;
@@ -195,9 +177,8 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
         .status()?;
     assert!(status.success());
     let trust = format!(
-        "echo '{}' > /etc/ssh/authority.pub && \
-         echo 'TrustedUserCAKeys /etc/ssh/authority.pub' > /etc/ssh/sshd_config.d/authority.conf && \
-         systemctl reload ssh",
+        "echo '{}' > /etc/ssh/authority.pub && echo 'TrustedUserCAKeys /etc/ssh/authority.pub' > \
+         /etc/ssh/sshd_config.d/authority.conf && systemctl reload ssh",
         trusted.trim()
     );
     host.root_text(&["sh", "-ec", &trust])?;
@@ -206,10 +187,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     let key = fs::read_to_string(&key_file)?;
     let certificate_file = site.directory().join("signed-cert.pub");
     let certificate = fs::read_to_string(&certificate_file)?;
-    let known = format!(
-        "known_hosts_file = \"{}\"",
-        host.known_hosts_file().display()
-    );
+    let known = format!("known_hosts_file = \"{}\"", host.known_hosts_file().display());
     let key_file = format!("private_key_file = \"{}\"", key_file.display());
     let signed_file = format!("private_key_file = \"{}\"", signed.display());
     let password = format!("password = \"{PASSWORD}\"");
@@ -243,10 +221,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     let through = |text: &str| {
         let node = format!("host = \"{}\"", host.address());
         assert!(text.contains(&node), "{text}");
-        text.replace(
-            &node,
-            &format!("host = \"{hidden}\", host_key = \"{}\"", line.trim()),
-        )
+        text.replace(&node, &format!("host = \"{hidden}\", host_key = \"{}\"", line.trim()))
     };
     let by_bastion = format!(
         "{}\n bastion {{\n host = \"{}\"\n user = \"ops\"\n {password}\n {known}\n }}",
@@ -266,8 +241,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     // An agent, named and as the default.
     let texts = ["agent = true", ""].map(|identity| configuration(&site, &block(identity)));
     let agent = Agent::with(&host.private_key_file(), site.directory().join("agent"))?;
-    site.environment
-        .push(("SSH_AUTH_SOCK", agent.socket.clone()));
+    site.environment.push(("SSH_AUTH_SOCK", agent.socket.clone()));
     for text in &texts {
         expect_login(&site, "agent", text)?;
     }

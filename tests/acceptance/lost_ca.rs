@@ -89,14 +89,14 @@ fn without_ca(
 fn a_ca_is_restored_on_another_host_from_its_backup() -> Outcome {
     restore_ca_backup("saved-ca", |site, ca, _| {
         site.write("main.tf", ca)?;
-        site.run(&["state", "rm", "etcd_backup_schedule.ca"])?
-            .expect_ok();
+        site.run(&["state", "rm", "etcd_backup_schedule.ca"])?.expect_ok();
         site.apply()?.expect_ok();
         Ok(())
     })
 }
 
-/// Loses a CA, and unpacks its backup on the second host. `apply` gets the CA with that host as active node, and its schedule.
+/// Loses a CA, and unpacks its backup on the second host. `apply` gets the CA with that host as
+/// active node, and its schedule.
 fn restore_ca_backup(name: &str, apply: impl FnOnce(&Site, &str, &str) -> Outcome) -> Outcome {
     let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?.with_helper()?;
     let [first, second] = site.hosts() else {
@@ -148,10 +148,7 @@ resource "etcd_backup_schedule" "ca" {{
         bucket::KEY,
         bucket::SECRET,
     );
-    site.write(
-        "main.tf",
-        &format!("{}{schedule}", ca(&node("1", first), "1")),
-    )?;
+    site.write("main.tf", &format!("{}{schedule}", ca(&node("1", first), "1")))?;
     site.init()?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
@@ -162,18 +159,12 @@ resource "etcd_backup_schedule" "ca" {{
     // The restored CA can sign.
     let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "ca"];
     let rehearsed = first.root_text(&rehearse)?;
-    assert!(
-        rehearsed.contains("its keys can sign and chain to the root"),
-        "{rehearsed}"
-    );
+    assert!(rehearsed.contains("its keys can sign and chain to the root"), "{rehearsed}");
     let saved = first.root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;
     assert_eq!(saved.lines().count(), 1, "{saved}");
     let saved = Path::new(saved.trim());
     let name = saved.file_name().ok_or("a name")?;
-    fs::copy(
-        first.root_directory().join(saved.strip_prefix("/")?),
-        site.directory().join(name),
-    )?;
+    fs::copy(first.root_directory().join(saved.strip_prefix("/")?), site.directory().join(name))?;
     // The backup does not know this cluster.
     let cluster = format!(
         r#"
@@ -206,25 +197,15 @@ resource "etcd_cluster" "late" {{
         .current_dir(site.directory())
         .env("PATH", path)
         .output()?;
-    assert!(
-        done.status.success(),
-        "{}",
-        String::from_utf8_lossy(&done.stderr)
-    );
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let nodes = format!("{}, {}", node("1", first), node("2", second));
     apply(&site, &ca(&nodes, "2"), &schedule)?;
     let _ = writeln!(io::stderr(), "the CA is back after {:?}", started.elapsed());
     let state = site.state("etcd_step_ca.main")?;
-    assert_eq!(
-        (&state["root_fingerprint"], state["status"].as_str()),
-        (&root, Some("ready"))
-    );
+    assert_eq!((&state["root_fingerprint"], state["status"].as_str()), (&root, Some("ready")));
     let register = second.root_text(&["cat", "/etc/step-ca/consumers.json"])?;
     let register: serde_json::Value = serde_json::from_str(&register)?;
-    assert_eq!(
-        register["consumers"]["late"],
-        site.state("etcd_cluster.late")?["id"]
-    );
+    assert_eq!(register["consumers"]["late"], site.state("etcd_cluster.late")?["id"]);
     second.root_text(&["sh", "-ec", &forced("step-renew-late-peer")])?;
     site.down()
 }
@@ -237,17 +218,10 @@ mod soak {
         restore_ca_backup("saved-again", |site, ca, schedule| {
             let text = format!("{ca}{schedule}");
             site.write("main.tf", &text)?;
-            site.run(&[
-                "apply",
-                "-auto-approve",
-                "-no-color",
-                "-target=etcd_step_ca.main",
-            ])?
-            .expect_ok();
+            site.run(&["apply", "-auto-approve", "-no-color", "-target=etcd_step_ca.main"])?
+                .expect_ok();
             let lost = format!("\"1\" = {{ host = \"{}\" }}, ", site.hosts()[0].address());
-            let text = text
-                .replace(&lost, "")
-                .replace("node     = \"1\"", "node = \"2\"");
+            let text = text.replace(&lost, "").replace("node     = \"1\"", "node = \"2\"");
             site.write("main.tf", &text)?;
             site.apply()?.expect_ok();
             site.hosts()[1].root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;
@@ -259,9 +233,7 @@ mod soak {
     fn rotates_the_ca_without_a_dead_host_that_rejoins_later() -> Outcome {
         let site = without_ca("lost-both", |site| {
             site.hosts()[2].kill()?;
-            until("the others have a leader", || {
-                ask(site, 1, &["get", "key"]).is_ok()
-            })
+            until("the others have a leader", || ask(site, 1, &["get", "key"]).is_ok())
         })?;
         let plan = site.plan()?;
         plan.expect_output("which is unreachable: it gets certificates from next when it is back");
@@ -301,9 +273,7 @@ mod soak {
                 let restart = ["systemctl", "restart", "--no-block", &unit];
                 site.hosts()[number - 1].root_text(&restart)?;
             }
-            until("all clients are rejected", || {
-                ask(site, 2, &["get", "key"]).is_err()
-            })
+            until("all clients are rejected", || ask(site, 2, &["get", "key"]).is_err())
         })?;
         let plan = site.plan()?;
         plan.expect_output("restart all members together with new certificates");
@@ -319,22 +289,14 @@ mod soak {
         let [first, second, third] = site.hosts() else {
             return Err("three hosts".into());
         };
-        let endpoints: Vec<String> = site
-            .hosts()
-            .iter()
-            .map(|host| format!("https://{}:2379", host.address()))
-            .collect();
+        let endpoints: Vec<String> =
+            site.hosts().iter().map(|host| format!("https://{}:2379", host.address())).collect();
         let endpoints = endpoints.join(",");
         let ask = |arguments: &[&str]| {
             let stem = "/etc/etcd/ssl/etcd-demo-3-client";
             let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
             let mut argv = vec!["/opt/bin/etcdctl", "--endpoints", &endpoints];
-            argv.extend([
-                "--cacert",
-                "/etc/etcd/ssl/root_ca.crt",
-                "--cert",
-                &certificate,
-            ]);
+            argv.extend(["--cacert", "/etc/etcd/ssl/root_ca.crt", "--cert", &certificate]);
             argv.extend(["--key", &key]);
             argv.extend(arguments);
             third.root_text(&argv)
@@ -344,22 +306,15 @@ mod soak {
 
         // Follows the guide.
         let parts = code(GUIDE, "### Replace the CA", "terraform")?.concat();
-        let (ca, _) = parts
-            .split_once("resource \"etcd_cluster\"")
-            .ok_or("a cluster")?;
+        let (ca, _) = parts.split_once("resource \"etcd_cluster\"").ok_or("a cluster")?;
         let ca = ca.replace("10.0.1.11", &second.address().to_string());
-        let ca = ca.replace(
-            "\n}",
-            "\n  deletion_protection = false\n  delete_data = true\n}",
-        );
+        let ca = ca.replace("\n}", "\n  deletion_protection = false\n  delete_data = true\n}");
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
         site.write("main.tf", &format!("{text}\n{ca}"))?;
         let commands = code(GUIDE, "### Replace the CA", "shell")?.concat();
-        let commands: Vec<String> = commands
-            .lines()
-            .map(|line| line.replace("k8s", "demo"))
-            .collect();
+        let commands: Vec<String> =
+            commands.lines().map(|line| line.replace("k8s", "demo")).collect();
         let run = |command: &str| {
             let mut arguments: Vec<&str> = command.split(' ').skip(1).collect();
             if arguments[0] == "apply" {
@@ -388,32 +343,19 @@ mod soak {
             })
         })?;
         let is_refusal = |why: &String| why.contains("x509") || why.contains("tls:");
-        // A write in flight when its member stops may get no response, and etcd's client does not retry
-        // it.
+        // A write in flight when its member stops may get no response, and etcd's client does not
+        // retry it.
         assert!(
             written > 0 && lost.len() <= 4 && !lost.iter().any(is_refusal),
             "{written} writes, and {lost:?}"
         );
-        let count = ask(&[
-            "get",
-            "--prefix",
-            "w/",
-            "--count-only",
-            "--write-out=fields",
-        ])?;
-        let count = count
-            .lines()
-            .find_map(|line| line.strip_prefix("\"Count\" : "));
-        assert!(
-            count.ok_or("a count")?.parse::<i32>()? >= written,
-            "acknowledged writes are kept"
-        );
+        let count = ask(&["get", "--prefix", "w/", "--count-only", "--write-out=fields"])?;
+        let count = count.lines().find_map(|line| line.strip_prefix("\"Count\" : "));
+        assert!(count.ok_or("a count")?.parse::<i32>()? >= written, "acknowledged writes are kept");
         assert!(ask(&["get", "key"])?.contains("kept"));
         run(&commands[1])?.expect_ok();
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
-        let (before, rest) = text
-            .split_once("resource \"etcd_step_ca\" \"main\"")
-            .ok_or("it")?;
+        let (before, rest) = text.split_once("resource \"etcd_step_ca\" \"main\"").ok_or("it")?;
         let (_, after) = rest.split_once("\n}\n").ok_or("its end")?;
         site.write("main.tf", &format!("{before}{after}"))?;
         site.expect_no_change()?;

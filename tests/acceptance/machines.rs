@@ -17,7 +17,8 @@ fn etcdctl(site: &Site, arguments: &str) -> Result<String, Box<dyn Error>> {
     shell(
         &site.hosts()[0],
         &format!(
-            "cd /etc/etcd/ssl; /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 {tls} {arguments}"
+            "cd /etc/etcd/ssl; /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 {tls} \
+             {arguments}"
         ),
     )
 }
@@ -28,20 +29,17 @@ fn member_ids(site: &Site) -> Result<String, Box<dyn Error>> {
 
 /// An unused address in the subnet of a host.
 fn spare_address(host: &Host) -> IpAddr {
-    let IpAddr::V4(address) = host.address() else {
-        unreachable!("the site uses IPv4")
-    };
+    let IpAddr::V4(address) = host.address() else { unreachable!("the site uses IPv4") };
     IpAddr::V4((address.to_bits() + 100).into())
 }
 
-/// Moves the hosts to these addresses, and kills the members of those that change. Updates the configuration and the known hosts.
+/// Moves the hosts to these addresses, and kills the members of those that change. Updates the
+/// configuration and the known hosts.
 fn readdress(site: &Site, addresses: [IpAddr; 3]) -> Outcome {
     let mut known_hosts = Vec::new();
     for (host, address) in site.hosts().iter().zip(addresses) {
-        known_hosts.push(format!(
-            "{address} {}",
-            shell(host, "cat /etc/ssh/ssh_host_ed25519_key.pub")?
-        ));
+        known_hosts
+            .push(format!("{address} {}", shell(host, "cat /etc/ssh/ssh_host_ed25519_key.pub")?));
         if address != host.address() {
             shell(
                 host,
@@ -50,7 +48,8 @@ fn readdress(site: &Site, addresses: [IpAddr; 3]) -> Outcome {
             shell(
                 host,
                 &format!(
-                    "sed -i 's/^Address=[0-9.]*/Address={address}/' /etc/systemd/network/10-lab.network"
+                    "sed -i 's/^Address=[0-9.]*/Address={address}/' \
+                     /etc/systemd/network/10-lab.network"
                 ),
             )?;
         }
@@ -64,7 +63,8 @@ fn readdress(site: &Site, addresses: [IpAddr; 3]) -> Outcome {
         shell(
             host,
             &format!(
-                "ip neighbour flush all; own={address}; bash -c \"echo > /dev/udp/${{own%.*}}.1/9\""
+                "ip neighbour flush all; own={address}; bash -c \"echo > \
+                 /dev/udp/${{own%.*}}.1/9\""
             ),
         )?;
     }
@@ -75,32 +75,26 @@ fn readdress(site: &Site, addresses: [IpAddr; 3]) -> Outcome {
     site.set(&variables)
 }
 
-/// Readdresses the hosts under a writer. After `apply`, the same members have every acknowledged write, and no proxy is left.
+/// Readdresses the hosts under a writer. After `apply`, the same members have every acknowledged
+/// write, and no proxy is left.
 fn survives(site: &Site, addresses: [IpAddr; 3], apply: impl FnOnce() -> Outcome) -> Outcome {
     let ids = member_ids(site)?;
-    let (moved, history) = record(
-        &[1, 2, 3].map(|number| site.member(number)),
-        Duration::from_millis(5),
-        || {
+    let (moved, history) =
+        record(&[1, 2, 3].map(|number| site.member(number)), Duration::from_millis(5), || {
             until("the writer has started", || {
                 etcdctl(site, "get '' --prefix --keys-only")
                     .is_ok_and(|keys| keys.lines().count() > 20)
             })?;
             readdress(site, addresses)
-        },
-    )?;
+        })?;
     moved?;
     apply()?;
     let keys = etcdctl(site, "get '' --prefix --keys-only")?;
-    assert!(
-        history
-            .written
-            .iter()
-            .all(|write| keys.lines().any(|key| key == write.key))
-    );
+    assert!(history.written.iter().all(|write| keys.lines().any(|key| key == write.key)));
     assert_eq!(member_ids(site)?, ids);
     for host in site.hosts() {
-        let traces = "ls /etc/systemd/system; cat /proc/$(systemctl show --property MainPID --value 'etcd-demo-?.service')/environ";
+        let traces = "ls /etc/systemd/system; cat /proc/$(systemctl show --property MainPID \
+                      --value 'etcd-demo-?.service')/environ";
         assert!(!shell(host, traces)?.to_lowercase().contains("proxy"));
     }
     site.expect_no_change()
@@ -109,16 +103,12 @@ fn survives(site: &Site, addresses: [IpAddr; 3], apply: impl FnOnce() -> Outcome
 #[test]
 fn all_hosts_get_new_addresses_and_no_write_is_lost() -> Outcome {
     let site = Site::running("readdress")?;
-    survives(
-        &site,
-        [0, 1, 2].map(|index| spare_address(&site.hosts()[index])),
-        || {
-            let applied = site.apply()?;
-            applied.expect_ok();
-            applied.expect_output("the outage lasts until then");
-            Ok(())
-        },
-    )?;
+    survives(&site, [0, 1, 2].map(|index| spare_address(&site.hosts()[index])), || {
+        let applied = site.apply()?;
+        applied.expect_ok();
+        applied.expect_output("the outage lasts until then");
+        Ok(())
+    })?;
     site.down()
 }
 
@@ -132,16 +122,12 @@ mod soak {
     #[test]
     fn two_members_swap_their_addresses() -> Outcome {
         let site = Site::running("swap")?;
-        survives(
-            &site,
-            [0, 2, 1].map(|index| site.hosts()[index].address()),
-            || {
-                site.plan()?.expect_output("Also change peer_port");
-                site.write("main.tf", &site.with("peer_port = 2390")?)?;
-                site.apply()?.expect_ok();
-                Ok(())
-            },
-        )?;
+        survives(&site, [0, 2, 1].map(|index| site.hosts()[index].address()), || {
+            site.plan()?.expect_output("Also change peer_port");
+            site.write("main.tf", &site.with("peer_port = 2390")?)?;
+            site.apply()?.expect_ok();
+            Ok(())
+        })?;
         site.down()
     }
 
@@ -160,11 +146,7 @@ mod soak {
             "rm -r etcd-demo-3; mv /root/disk etcd-demo-3; systemctl start --no-block etcd-demo-3",
         )?;
         until("the member panics", || {
-            shell(
-                &site.hosts()[2],
-                "journalctl -u etcd-demo-3 | grep -q tocommit",
-            )
-            .is_ok()
+            shell(&site.hosts()[2], "journalctl -u etcd-demo-3 | grep -q tocommit").is_ok()
         })?;
         while_writing(&[site.member(1)], || {
             let applied = site.apply()?;
@@ -185,9 +167,7 @@ mod soak {
         let newer = site.with("version = \"3.6.16\"")?;
         site.write("main.tf", &newer)?;
         site.apply()?.expect_ok();
-        until("the downgrade is enabled", || {
-            etcdctl(&site, "downgrade enable 3.5").is_ok()
-        })?;
+        until("the downgrade is enabled", || etcdctl(&site, "downgrade enable 3.5").is_ok())?;
         until("it has taken effect", || {
             etcdctl(&site, "endpoint status --cluster -w json")
                 .is_ok_and(|status| status.matches(r#""storageVersion":"3.5"#).count() == 3)

@@ -21,14 +21,8 @@ fn started(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
     let mut child = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
     let end = Instant::now() + Duration::from_mins(2);
-    while !fs::read_to_string(&log)
-        .unwrap_or_default()
-        .contains("step done")
-    {
-        assert!(
-            Instant::now() < end && child.try_wait()?.is_none(),
-            "the change has not started"
-        );
+    while !fs::read_to_string(&log).unwrap_or_default().contains("step done") {
+        assert!(Instant::now() < end && child.try_wait()?.is_none(), "the change has not started");
         std::thread::sleep(Duration::from_millis(5));
     }
     Ok(child)
@@ -51,11 +45,11 @@ mod soak {
         }
         for _ in 0..3 {
             host.root_text(&[
-            "sh",
-            "-ec",
-            "sed -i 's/^data-dir:.*/data-dir: \"\\/nowhere\"/' /etc/etcd/etcd-demo-2-conf.yaml; \
-             systemctl restart --no-block etcd-demo-2",
-        ])?;
+                "sh",
+                "-ec",
+                "sed -i 's/^data-dir:.*/data-dir: \"\\/nowhere\"/' \
+                 /etc/etcd/etcd-demo-2-conf.yaml; systemctl restart --no-block etcd-demo-2",
+            ])?;
             until("it has crashed repeatedly", || {
                 let restarts =
                     host.root_text(&["systemctl", "show", "-P", "NRestarts", "etcd-demo-2"]);
@@ -107,10 +101,7 @@ mod soak {
                 "-name",
                 "etcd-demo*",
             ]);
-            assert!(
-                left.is_err() || left.as_ref().is_ok_and(String::is_empty),
-                "{left:?}"
-            );
+            assert!(left.is_err() || left.as_ref().is_ok_and(String::is_empty), "{left:?}");
         }
         site.down()
     }
@@ -139,10 +130,7 @@ mod soak {
         let site = Site::running("option")?;
         let good = fs::read_to_string(site.directory().join("main.tf"))?;
         // An option that no etcd accepts is refused at plan.
-        site.write(
-            "main.tf",
-            &site.with("extra_options = { log-level = \"nonsense\" }")?,
-        )?;
+        site.write("main.tf", &site.with("extra_options = { log-level = \"nonsense\" }")?)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("log-level = \"nonsense\" is not one of debug, info");
@@ -173,17 +161,14 @@ mod soak {
         // Option names of other versions, and metrics for a scraper on another host.
         let chosen = site.with(
             "metrics_port = 2381\n  metrics_address = \"node\"\n  extra_options = {\n    \
-         feature-gates = \"StopGRPCServiceOnDefrag=true\"\n    corrupt-check-time = \"4h\"\n    \
-         max-concurrent-streams = \"100\"\n    log-outputs = \"stdout\"\n  }",
+                 feature-gates = \"StopGRPCServiceOnDefrag=true\"\n    corrupt-check-time = \
+                 \"4h\"\n    max-concurrent-streams = \"100\"\n    log-outputs = \"stdout\"\n  }",
         )?;
         site.write("main.tf", &chosen)?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         let address = &site.state(CLUSTER)?["members"]["2"]["address"];
-        let url = format!(
-            "http://{}:2381/metrics",
-            address.as_str().expect("an address")
-        );
+        let url = format!("http://{}:2381/metrics", address.as_str().expect("an address"));
         let metrics = site.hosts()[0].root_text(&["curl", "-sS", "--max-time", "10", &url])?;
         assert!(metrics.contains("etcd_server_has_leader 1"), "{metrics}");
         site.down()

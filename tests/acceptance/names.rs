@@ -14,10 +14,9 @@ const BACKDATED: i64 = 60;
 /// Adds two addresses to a host, and maps the name of every host to both of its addresses.
 fn readdress(host: &Host, number: usize) -> Outcome {
     let script = format!(
-        "ip address add 10.88.0.{number}/24 dev host0\n\
-         ip address add fd88::{number}/64 dev host0 nodad\n\
-         for i in 1 2 3; do echo \"10.88.0.$i etcd$i.example\"; echo \"fd88::$i etcd$i.example\"; done \
-         >> /etc/hosts"
+        "ip address add 10.88.0.{number}/24 dev host0\nip address add fd88::{number}/64 dev host0 \
+         nodad\nfor i in 1 2 3; do echo \"10.88.0.$i etcd$i.example\"; echo \"fd88::$i \
+         etcd$i.example\"; done >> /etc/hosts"
     );
     host.root_text(&["sh", "-ec", &script])?;
     Ok(())
@@ -25,15 +24,7 @@ fn readdress(host: &Host, number: usize) -> Outcome {
 
 /// Inspects a certificate with the step CLI: a file on the host, or the one that a URL serves.
 fn inspect(host: &Host, place: &str) -> Result<Json, Box<dyn Error>> {
-    let argv = [
-        "/opt/bin/step",
-        "certificate",
-        "inspect",
-        "--format",
-        "json",
-        "--insecure",
-        place,
-    ];
+    let argv = ["/opt/bin/step", "certificate", "inspect", "--format", "json", "--insecure", place];
     Ok(serde_json::from_str(&host.root_text(&argv)?)?)
 }
 
@@ -93,7 +84,8 @@ mod soak {
         let listens = ["10.88.0.1", "10.88.0.2", "fd88::3"];
         let node = |number: usize, more: &str| {
             format!(
-                "\"{number}\" = {{ host = \"{}\", address = \"{}\", advertise = \"etcd{number}.example\"{more} }}",
+                "\"{number}\" = {{ host = \"{}\", address = \"{}\", advertise = \
+                 \"etcd{number}.example\"{more} }}",
                 site.hosts()[number - 1].address(),
                 listens[number - 1],
             )
@@ -127,10 +119,7 @@ resource "etcd_cluster" "demo" {{
             )
         };
         let first = ", server_sans = [\"k8s.example\", \"10.99.0.9\"]";
-        site.write(
-            "main.tf",
-            &configuration(first, "server_sans = [\"etcd.kube-system.svc\"]"),
-        )?;
+        site.write("main.tf", &configuration(first, "server_sans = [\"etcd.kube-system.svc\"]"))?;
         site.init()?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
@@ -159,10 +148,7 @@ resource "etcd_cluster" "demo" {{
             assert_eq!(health.matches("is healthy").count(), 3, "{health}");
             // Nothing listens on addresses that are not configured.
             let listeners = host.root_text(&["ss", "-Hltn", "sport = :2379 or sport = :2380"])?;
-            assert!(
-                !listeners.contains(&host.address().to_string()),
-                "{listeners}"
-            );
+            assert!(!listeners.contains(&host.address().to_string()), "{listeners}");
         }
 
         let host = &site.hosts()[0];
@@ -201,11 +187,7 @@ resource "etcd_cluster" "demo" {{
             let certificate = inspect(host, path)?;
             expected.sort_unstable();
             assert_eq!(names(&certificate), expected, "{path}");
-            assert_eq!(
-                lifetime_s(&certificate),
-                17_520 * 3600 + BACKDATED,
-                "{path}"
-            );
+            assert_eq!(lifetime_s(&certificate), 17_520 * 3600 + BACKDATED, "{path}");
         }
 
         // Changing the names, and then the lifetime, reissues the certificates of running members.
@@ -214,10 +196,7 @@ resource "etcd_cluster" "demo" {{
             let shown = inspect(host, "https://10.88.0.1:2379");
             shown.is_ok_and(|shown| names(&shown).iter().any(|name| name == words))
         };
-        site.write(
-            "main.tf",
-            &configuration("", "server_sans = [\"other.example\"]"),
-        )?;
+        site.write("main.tf", &configuration("", "server_sans = [\"other.example\"]"))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("issue the server certificate of node 1");
@@ -235,21 +214,14 @@ resource "etcd_cluster" "demo" {{
         }
         site.apply()?.expect_ok();
         for path in &certificates {
-            assert_eq!(
-                lifetime_s(&inspect(host, path)?),
-                3600 + BACKDATED,
-                "{path}"
-            );
+            assert_eq!(lifetime_s(&inspect(host, path)?), 3600 + BACKDATED, "{path}");
         }
         site.expect_no_change()?;
         assert_eq!(processes(&site)?, before, "no member was restarted");
         let health = health(&site, 3)?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
         // The maximum lifetime.
-        site.write(
-            "main.tf",
-            &configuration("", &short.replace("1h", "26280h")),
-        )?;
+        site.write("main.tf", &configuration("", &short.replace("1h", "26280h")))?;
         site.apply()?.expect_ok();
         let certificate = inspect(host, &certificates[0])?;
         assert_eq!(lifetime_s(&certificate), 26_280 * 3600 + BACKDATED);

@@ -23,9 +23,7 @@ pub(crate) fn on(site: &Site, hosts: &[usize]) -> Outcome {
 /// How many members vote.
 fn voters(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
     let list = site.member(1).etcdctl(&["member", "list"])?;
-    let voters = list
-        .lines()
-        .filter(|line| line.contains("started") && line.ends_with("false"));
+    let voters = list.lines().filter(|line| line.contains("started") && line.ends_with("false"));
     Ok(voters.count())
 }
 
@@ -39,23 +37,14 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     // A host is permanently lost, and another replaces it.
     site.hosts()[1].kill()?;
     // It may have been the leader.
-    until("there is a leader", || {
-        first[0].etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
+    until("there is a leader", || first[0].etcdctl(&["endpoint", "health"]).is_ok())?;
     let quickstart = fs::read_to_string(site.directory().join("main.tf"))?;
-    let mut nodes = code(
-        "docs/guides/change-members.md",
-        "## Replace a failed host",
-        "terraform",
-    )?
-    .concat();
+    let mut nodes =
+        code("docs/guides/change-members.md", "## Replace a failed host", "terraform")?.concat();
     for (address, host) in [("10.0.1.10", 0), ("10.0.1.14", 3), ("10.0.1.12", 2)] {
         nodes = nodes.replace(address, &site.hosts()[host].address().to_string());
     }
-    site.write(
-        "main.tf",
-        &quickstart.replace("  nodes               = local.nodes\n", &nodes),
-    )?;
+    site.write("main.tf", &quickstart.replace("  nodes               = local.nodes\n", &nodes))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("from the cluster, which then has 2 members and tolerates no failure");
@@ -78,14 +67,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     })?;
     assert_eq!(voters(&site)?, 1);
     site.expect_no_change()?;
-    let units = [
-        "systemctl",
-        "list-units",
-        "--all",
-        "--plain",
-        "--no-legend",
-        "etcd-demo-*",
-    ];
+    let units = ["systemctl", "list-units", "--all", "--plain", "--no-legend", "etcd-demo-*"];
     assert_eq!(site.hosts()[2].root_text(&units)?, "");
 
     // A learner that never catches up is removed again.
@@ -115,12 +97,10 @@ mod soak {
     fn new_members_are_added_before_old_ones_are_removed() -> Outcome {
         let site = Site::prepared("moves", vec![HostSpec::new(Release::Bookworm); 6])?;
         let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
-        let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";
+        let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = \
+                        toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";
         let text = fs::read_to_string(site.directory().join("main.tf"))?
-            .replace(
-                "{ host = host }",
-                "{ host = host, machine = terraform_data.vm[host].id }",
-            )
+            .replace("{ host = host }", "{ host = host, machine = terraform_data.vm[host].id }")
             .replace("local.nodes[\"1\"]", &ca);
         let text = text + machines;
         site.write("main.tf", &text)?;
@@ -145,27 +125,18 @@ mod soak {
 
         // A shorter list of machines is refused too.
         on(&site, &[1])?;
-        site.plan()?
-            .expect_output("may replace or destroy the machines of nodes 2, 3");
+        site.plan()?.expect_output("may replace or destroy the machines of nodes 2, 3");
 
         // Members move to existing machines one at a time, once the user has released the old ones.
         let let_go = || -> Outcome {
-            site.write(
-                "main.tf",
-                &text.replace("terraform_data.vm[host].id", "null"),
-            )?;
+            site.write("main.tf", &text.replace("terraform_data.vm[host].id", "null"))?;
             site.apply()?.expect_ok();
             site.write("main.tf", &text)
         };
         on(&site, &[1, 2, 3])?;
         let_go()?;
         on(&site, &[4, 5, 3])?;
-        let machines = [
-            "apply",
-            "-auto-approve",
-            "-no-color",
-            "-target=terraform_data.vm",
-        ];
+        let machines = ["apply", "-auto-approve", "-no-color", "-target=terraform_data.vm"];
         site.run(&machines)?.expect_ok();
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
@@ -178,8 +149,7 @@ mod soak {
         // All at once, and none leaves before its successor votes.
         on(&site, &[1, 2, 6])?;
         site.run(&machines)?.expect_ok();
-        site.plan()?
-            .expect_output("may replace or destroy the machines of nodes 1, 2, 3");
+        site.plan()?.expect_output("may replace or destroy the machines of nodes 1, 2, 3");
         on(&site, &[4, 5, 3])?;
         let_go()?;
         on(&site, &[1, 2, 6])?;
@@ -190,10 +160,7 @@ mod soak {
         let moved = site.member(1);
         assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
         let list = moved.etcdctl(&["member", "list"])?;
-        assert_eq!(
-            list.lines().filter(|line| line.contains("started")).count(),
-            3
-        );
+        assert_eq!(list.lines().filter(|line| line.contains("started")).count(), 3);
         site.expect_no_change()?;
         site.down()
     }

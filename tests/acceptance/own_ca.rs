@@ -10,9 +10,11 @@ const SET_UP: &str = "
 umask 077
 export STEPPATH=/root/corp PATH=/opt/bin:$PATH
 printf s3cret > /root/password
-step ca init --name Corp --dns \"$1\" --address :8443 --provisioner admin --password-file /root/password \
-  --provisioner-password-file /root/password --deployment-type standalone > /dev/null 2>&1
-systemd-run --quiet --unit corp-ca /opt/bin/step-ca --password-file /root/password /root/corp/config/ca.json
+step ca init --name Corp --dns \"$1\" --address :8443 --provisioner admin --password-file \
+                      /root/password --provisioner-password-file /root/password --deployment-type \
+                      standalone > /dev/null 2>&1
+systemd-run --quiet --unit corp-ca /opt/bin/step-ca --password-file /root/password \
+                      /root/corp/config/ca.json
 step certificate fingerprint /root/corp/certs/root_ca.crt
 ";
 
@@ -42,9 +44,7 @@ resource "etcd_step_ca" "other" {{
 
     // Follows the guide.
     let cluster = code(GUIDE, "### Configure the issuer", "terraform")?.concat();
-    let (before, rest) = cluster
-        .split_once("root_fingerprint = \"")
-        .ok_or("a root")?;
+    let (before, rest) = cluster.split_once("root_fingerprint = \"").ok_or("a root")?;
     let (_, after) = rest.split_once('"').ok_or("its end")?;
     let cluster = format!("{before}root_fingerprint = \"{}\"{after}", root.trim());
     let cluster = cluster.replace("ca.example", &address);
@@ -67,16 +67,17 @@ resource "etcd_step_ca" "other" {{
     apply("s3cret")?.expect_ok();
     let files = "/etc/etcd-client/ssl/etcd-k8s";
     let renew_and_connect = format!(
-        "/opt/etcd-node/current/etcd-node renew --force --certificate {files}-client.crt --key {files}-client.key \
-         --issuer /etc/etcd/issuers/corp.json
-         curl -fsS --cacert {files}-ca.crt --cert {files}-client.crt --key {files}-client.key https://{}:2379/health",
+        "/opt/etcd-node/current/etcd-node renew --force --certificate {files}-client.crt --key \
+         {files}-client.key --issuer /etc/etcd/issuers/corp.json
+         curl -fsS --cacert {files}-ca.crt --cert {files}-client.crt --key {files}-client.key \
+         https://{}:2379/health",
         second.address()
     );
     first.root_text(&["sh", "-ec", &renew_and_connect])?;
     let stem = "/etc/etcd/ssl/etcd-k8s-1-client";
     let health = format!(
-        "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/etcd/ssl/root_ca.crt --cert {stem}.crt \
-         --key {stem}.key endpoint health"
+        "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/etcd/ssl/root_ca.crt \
+         --cert {stem}.crt --key {stem}.key endpoint health"
     );
     let renew = format!(
         "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
@@ -85,13 +86,7 @@ resource "etcd_step_ca" "other" {{
     for command in [&health, &renew, &health] {
         second.root_text(&["sh", "-ec", command])?;
     }
-    let plan = [
-        "plan",
-        "-detailed-exitcode",
-        "-no-color",
-        "-var",
-        "provisioner_password=",
-    ];
+    let plan = ["plan", "-detailed-exitcode", "-no-color", "-var", "provisioner_password="];
     let plan = site.run(&plan)?;
     assert_eq!(plan.code, 0, "{plan}");
     let state = std::fs::read_to_string(site.directory().join("terraform.tfstate"))?;

@@ -16,33 +16,24 @@ const CLUSTER: &str = "etcd_cluster.demo";
 fn expect_all_healthy(site: &Site) {
     for member in [1, 2, 3].map(|number| site.member(number)) {
         let health = member.etcdctl(&["endpoint", "health"]);
-        assert!(
-            health
-                .as_ref()
-                .is_ok_and(|text| text.contains("is healthy")),
-            "{health:?}"
-        );
+        assert!(health.as_ref().is_ok_and(|text| text.contains("is healthy")), "{health:?}");
     }
 }
 
 /// Another user's configuration, with its own state, on the same hosts.
 fn other_user(site: &Site, resources: &str, issuer: &Json) -> Outcome {
-    let addresses: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| format!("\"{}\"", host.address()))
-        .collect();
+    let addresses: Vec<String> =
+        site.hosts().iter().map(|host| format!("\"{}\"", host.address())).collect();
     let text = format!(
-        "{}\nlocals {{\n  hosts  = [{}]\n  nodes  = {{ for i, host in local.hosts : tostring(i + 1) => {{ \
-         host = host }} }}\n  issuer = jsondecode({:?})\n}}\n{resources}",
+        "{}\nlocals {{\n  hosts  = [{}]\n  nodes  = {{ for i, host in local.hosts : tostring(i + \
+         1) => {{ host = host }} }}\n  issuer = jsondecode({:?})\n}}\n{resources}",
         site.head(),
         addresses.join(", "),
         issuer.to_string(),
     );
     fs::create_dir_all(site.directory().join("other"))?;
     site.write("other/main.tf", &text)?;
-    site.run(&["-chdir=other", "init", "-no-color"])?
-        .expect_ok();
+    site.run(&["-chdir=other", "init", "-no-color"])?.expect_ok();
     Ok(())
 }
 
@@ -119,11 +110,8 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
     // Nodes whose hosts were exchanged, and two nodes on one host.
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     let nodes = |second: usize, third: usize| {
-        let hosts: Vec<String> = site
-            .hosts()
-            .iter()
-            .map(|host| host.address().to_string())
-            .collect();
+        let hosts: Vec<String> =
+            site.hosts().iter().map(|host| host.address().to_string()).collect();
         format!(
             r#"  nodes               = {{
     "1" = {{ host = "{}" }}
@@ -134,10 +122,9 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
             hosts[0], hosts[second], hosts[1], hosts[third], hosts[2]
         )
     };
-    for (second, third, messages) in [
-        (2, 1, "is not the machine of node \"2\""),
-        (1, 1, "Two nodes on one host"),
-    ] {
+    for (second, third, messages) in
+        [(2, 1, "is not the machine of node \"2\""), (1, 1, "Two nodes on one host")]
+    {
         with_nodes(&site, &nodes(second, third))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
@@ -152,9 +139,7 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
 /// The quickstart with other nodes in its cluster.
 fn with_nodes(site: &Site, nodes: &str) -> Outcome {
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    let (head, tail) = text
-        .split_once("resource \"etcd_cluster\"")
-        .expect("a cluster");
+    let (head, tail) = text.split_once("resource \"etcd_cluster\"").expect("a cluster");
     let tail = tail.replace("  nodes               = local.nodes\n", nodes);
     site.write("main.tf", &format!("{head}resource \"etcd_cluster\"{tail}"))
 }
@@ -223,11 +208,7 @@ resource "etcd_cluster" "demo" {
         let import_id = format!("demo@{}", site.hosts()[0].address());
         apply.expect_output(&import_id);
         site.run(&["import", CLUSTER, &import_id])?.expect_ok();
-        assert_eq!(
-            site.state(CLUSTER)?["id"],
-            id,
-            "it was adopted, not recreated"
-        );
+        assert_eq!(site.state(CLUSTER)?["id"], id, "it was adopted, not recreated");
         assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
         site.expect_no_change()?;
         lose()?;
@@ -240,11 +221,8 @@ resource "etcd_cluster" "demo" {
     #[test]
     fn a_host_reached_by_a_new_name_is_probed() -> Outcome {
         let site = Site::running("renamed")?;
-        let addresses: Vec<String> = site
-            .hosts()
-            .iter()
-            .map(|host| host.address().to_string())
-            .collect();
+        let addresses: Vec<String> =
+            site.hosts().iter().map(|host| host.address().to_string()).collect();
         let third = &site.hosts()[2];
         let (network, number) = addresses[2].rsplit_once('.').ok_or("an address")?;
         let other = format!("{network}.1{number}");
@@ -253,9 +231,9 @@ resource "etcd_cluster" "demo" {
             "sh",
             "-ec",
             &format!(
-                "systemctl stop etcd-demo-3; \
-             link=$(ip -o addr show to {} | cut -d' ' -f2); ip addr add {other}/24 dev $link; \
-             echo ListenAddress {other} >> /etc/ssh/sshd_config; systemctl restart ssh",
+                "systemctl stop etcd-demo-3; link=$(ip -o addr show to {} | cut -d' ' -f2); ip \
+                 addr add {other}/24 dev $link; echo ListenAddress {other} >> \
+                 /etc/ssh/sshd_config; systemctl restart ssh",
                 addresses[2]
             ),
         ])?;
@@ -298,21 +276,12 @@ resource "etcd_cluster" "second" {{
         site.write("main.tf", &format!("{text}{second}"))?;
         site.apply()?.expect_ok();
         // Its data is kept, in a directory that only root can traverse.
-        let recreated = site.run(&[
-            "apply",
-            "-auto-approve",
-            "-no-color",
-            "-replace=etcd_cluster.second",
-        ])?;
+        let recreated =
+            site.run(&["apply", "-auto-approve", "-no-color", "-replace=etcd_cluster.second"])?;
         recreated.expect_ok();
         site.expect_no_change()?;
-        site.run(&[
-            "destroy",
-            "-auto-approve",
-            "-no-color",
-            "-target=etcd_cluster.demo",
-        ])?
-        .expect_ok();
+        site.run(&["destroy", "-auto-approve", "-no-color", "-target=etcd_cluster.demo"])?
+            .expect_ok();
         for host in site.hosts() {
             host.root_text(&["test", "-x", "/opt/bin/etcd-3.5.35"])?;
             host.root_text(&["systemctl", "restart", "--no-block", "etcd-second-*"])?;
@@ -329,8 +298,7 @@ resource "etcd_cluster" "second" {{
                 .etcdctl(&["endpoint", "health", "--cluster"])
                 .is_ok_and(|text| text.matches("is healthy").count() == 3)
         })?;
-        site.run(&["destroy", "-auto-approve", "-no-color"])?
-            .expect_ok();
+        site.run(&["destroy", "-auto-approve", "-no-color"])?.expect_ok();
         site.write("main.tf", &text)?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;

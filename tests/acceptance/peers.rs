@@ -32,9 +32,9 @@ fn call_from_another(host: &Host) -> Result<String, Box<dyn std::error::Error>> 
     let [a, b, c, d] = own.octets();
     let other = Ipv4Addr::new(a, b, c, d.wrapping_add(100)).to_string();
     let script = format!(
-        "set -- $(ip -4 -o addr show to {own}); ip addr add {other}/${{4#*/}} dev $2; \
-         ip route replace $(ip -4 route show dev $2 scope link | head -n 1 | cut -d ' ' -f 1) dev $2 \
-         proto kernel scope link src {other}"
+        "set -- $(ip -4 -o addr show to {own}); ip addr add {other}/${{4#*/}} dev $2; ip route \
+         replace $(ip -4 route show dev $2 scope link | head -n 1 | cut -d ' ' -f 1) dev $2 proto \
+         kernel scope link src {other}"
     );
     host.root_text(&["sh", "-ec", &script])?;
     Ok(other)
@@ -52,8 +52,9 @@ fn soon(site: &Site) -> Result<Run, Box<dyn std::error::Error>> {
 mod soak {
     use super::*;
 
-    const RESET: &str = "add table inet test; add chain inet test input { type filter hook input priority 0; }; \
-                         add rule inet test input iif != lo tcp dport 2380 reject with tcp reset";
+    const RESET: &str = "add table inet test; add chain inet test input { type filter hook input \
+                         priority 0; }; add rule inet test input iif != lo tcp dport 2380 reject \
+                         with tcp reset";
 
     #[test]
     fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
@@ -100,8 +101,8 @@ mod soak {
     #[test]
     fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
         let site = Site::prepared("auth", vec![HostSpec::new(Release::Bookworm); 3])?;
-        // The newest version in the lab whose followers do not forward promotions while authentication
-        // is enabled.
+        // The newest version in the lab whose followers do not forward promotions while
+        // authentication is enabled.
         site.write("main.tf", &site.with("version = \"3.5.21\"")?)?;
         site.apply()?.expect_ok();
         let first = site.member(1);
@@ -134,9 +135,7 @@ mod soak {
         until("another member is the leader", || {
             let list = as_root(&["member", "list"]).unwrap_or_default();
             let line = list.lines().find(|line| line.contains("etcd-demo-2"));
-            let id = line
-                .and_then(|line| line.split(',').next())
-                .unwrap_or_default();
+            let id = line.and_then(|line| line.split(',').next()).unwrap_or_default();
             let status = as_root(&["endpoint", "status"]).unwrap_or_default();
             as_root(&["move-leader", id]).is_ok() || status.contains(", false, false,")
         })?;

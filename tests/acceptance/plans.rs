@@ -20,10 +20,7 @@ fn shows_every_step(name: &str, cli: Cli) -> Outcome {
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     for (number, line) in [
         (2, "snapshot_count = 20000"),
-        (
-            3,
-            "snapshot_count = 30000\n  server_sans = [\"etcd.example\"]",
-        ),
+        (3, "snapshot_count = 30000\n  server_sans = [\"etcd.example\"]"),
     ] {
         site.write("main.tf", &text)?;
         site.write("main.tf", &site.with(line)?)?;
@@ -92,10 +89,7 @@ mod soak {
         site.expect_no_change()?;
 
         // Even without a postcondition, an unreachable cluster does not plan as unchanged.
-        site.write(
-            "main.tf",
-            &text.replace("self.status == \"ready\"", "self.status != \"\""),
-        )?;
+        site.write("main.tf", &text.replace("self.status == \"ready\"", "self.status != \"\""))?;
         for host in site.hosts() {
             host.kill()?;
         }

@@ -22,8 +22,9 @@ mod soak {
         let ports = site.with("client_port = 2479\n  peer_port = 2480")?;
 
         // Another cluster has a port already.
-        let events = "\nresource \"etcd_cluster\" \"events\" {\n  name = \"events\"\n  nodes = local.nodes\n  client_port = \
-                  2479\n  peer_port = 2490\n  issuer = etcd_step_ca.main.issuer\n  deletion_protection = false\n}\n";
+        let events = "\nresource \"etcd_cluster\" \"events\" {\n  name = \"events\"\n  nodes = \
+                      local.nodes\n  client_port = 2479\n  peer_port = 2490\n  issuer = \
+                      etcd_step_ca.main.issuer\n  deletion_protection = false\n}\n";
         site.write("main.tf", &format!("{former}{events}"))?;
         site.apply()?.expect_ok();
         site.write("main.tf", &format!("{ports}{events}"))?;
@@ -38,7 +39,10 @@ mod soak {
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("The client endpoints of cluster demo will change");
         plan.expect_output(":2480 as the peer URL of node 2");
-        plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile");
+        plan.expect_output(
+            "restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated \
+             meanwhile",
+        );
         let members = [1, 2, 3].map(|number| Member {
             port: 2479,
             other_port: Some(2379),

@@ -14,10 +14,7 @@ fn both_binaries_run_in_an_empty_root() -> Outcome {
     for (name, program) in [("provider", &provider.binary), ("helper", &provider.helper)] {
         // Copy in a separate process: a child that another test spawns would inherit our open file,
         // and a binary that is open for writing cannot be executed.
-        let copied = Command::new("cp")
-            .arg(program)
-            .arg(root.path().join(name))
-            .status()?;
+        let copied = Command::new("cp").arg(program).arg(root.path().join(name)).status()?;
         assert!(copied.success(), "{name}: {copied}");
         let output = Command::new("chroot")
             .arg(root.path())
@@ -30,15 +27,9 @@ fn both_binaries_run_in_an_empty_root() -> Outcome {
         );
     }
     // Without Core, the provider explains what it is and exits.
-    let output = Command::new("chroot")
-        .arg(root.path())
-        .arg("/provider")
-        .output()?;
+    let output = Command::new("chroot").arg(root.path()).arg("/provider").output()?;
     assert!(!output.status.success());
     let text = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        text.contains("OpenTofu and Terraform start this binary"),
-        "{text}"
-    );
+    assert!(text.contains("OpenTofu and Terraform start this binary"), "{text}");
     Ok(())
 }

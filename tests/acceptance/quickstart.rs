@@ -12,11 +12,7 @@ const CA: &str = "etcd_step_ca.main";
 
 /// Checks every guarantee of the quickstart, on any hosts and with either CLI.
 fn check_lifecycle(site: &Site) -> Outcome {
-    let before = site
-        .hosts()
-        .iter()
-        .map(footprint)
-        .collect::<Result<Vec<_>, _>>()?;
+    let before = site.hosts().iter().map(footprint).collect::<Result<Vec<_>, _>>()?;
     site.example("quickstart")?;
     let mut variables = site.quickstart();
     variables["protected"] = true.into();
@@ -28,13 +24,8 @@ fn check_lifecycle(site: &Site) -> Outcome {
     assert_eq!(created.text.matches(notice).count(), 1, "{created}");
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     assert_eq!(site.state(CA)?["status"], "ready");
-    let member = Member {
-        host: &site.hosts()[0],
-        cluster: "demo",
-        key: "1",
-        port: 2379,
-        other_port: None,
-    };
+    let member =
+        Member { host: &site.hosts()[0], cluster: "demo", key: "1", port: 2379, other_port: None };
     let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     member.etcdctl(&["put", "key", "value"])?;
@@ -57,21 +48,14 @@ fn check_lifecycle(site: &Site) -> Outcome {
             .etcdctl(&["endpoint", "health", "--cluster"])
             .is_ok_and(|health| health.matches("is healthy").count() == 3)
     })?;
-    assert!(
-        member.etcdctl(&["get", "key"])?.contains("value"),
-        "the write survived"
-    );
+    assert!(member.etcdctl(&["get", "key"])?.contains("value"), "the write survived");
     until("the CA responds after the boot", || {
         let state = site.hosts()[0].root_text(&["systemctl", "is-active", "step-ca.service"]);
         state.is_ok_and(|state| state == "active")
     })?;
     for host in site.hosts() {
-        let timers = host.root_text(&[
-            "systemctl",
-            "list-timers",
-            "--no-legend",
-            "step-renew-demo-*",
-        ])?;
+        let timers =
+            host.root_text(&["systemctl", "list-timers", "--no-legend", "step-renew-demo-*"])?;
         assert_eq!(timers.lines().count(), 3, "{timers}");
     }
     site.expect_no_change()?;
@@ -112,11 +96,7 @@ mod soak {
 
     #[test]
     fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
-        let spec = |release| {
-            HostSpec::new(release)
-                .v6()
-                .access(Access::Sudo("ops".to_owned()))
-        };
+        let spec = |release| HostSpec::new(release).v6().access(Access::Sudo("ops".to_owned()));
         let site = Site::new("mixed6", Release::ALL.map(spec).into())?;
         check_lifecycle(&site)?;
         site.down()

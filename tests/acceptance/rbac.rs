@@ -1,4 +1,5 @@
-//! Clients have their own identities and permissions, and authentication never locks out the provider.
+//! Clients have their own identities and permissions, and authentication never locks out the
+//! provider.
 
 use std::{error::Error, fs};
 
@@ -124,8 +125,8 @@ impl Scene {
     /// Runs etcdctl on the first host with a client's certificate, and returns both output streams.
     fn client(&self, name: &str, words: &str) -> Result<String, Box<dyn Error>> {
         let script = format!(
-            "cd /etc/etcd-client/ssl; /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert app-ca.crt \
-             --cert {name}.crt --key {name}.key {words} 2>&1 || true"
+            "cd /etc/etcd-client/ssl; /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 \
+             --cacert app-ca.crt --cert {name}.crt --key {name}.key {words} 2>&1 || true"
         );
         Ok(self.site.hosts()[0].root_text(&["sh", "-c", &script])?)
     }
@@ -138,24 +139,17 @@ impl Scene {
     }
 
     fn as_root(&self, words: &str) -> Result<String, Box<dyn Error>> {
-        self.site
-            .member(1)
-            .etcdctl(&words.split(' ').collect::<Vec<_>>())
+        self.site.member(1).etcdctl(&words.split(' ').collect::<Vec<_>>())
     }
 
-    /// Runs the CLI with a password and a trace log, and checks that no password appears in what it wrote.
+    /// Runs the CLI with a password and a trace log, and checks that no password appears in what it
+    /// wrote.
     fn run(&self, password: &str, words: &str) -> Result<Run, Box<dyn Error>> {
         let log = self.site.directory().join("trace.log");
         let mut command = self.site.command(&words.split(' ').collect::<Vec<_>>())?;
-        command
-            .env("TF_VAR_password", password)
-            .env("TF_CLI_ARGS", "-no-color");
-        let run = Run::from(
-            command
-                .env("TF_LOG_PROVIDER", "trace")
-                .env("TF_LOG_PATH", &log)
-                .output()?,
-        );
+        command.env("TF_VAR_password", password).env("TF_CLI_ARGS", "-no-color");
+        let run =
+            Run::from(command.env("TF_LOG_PROVIDER", "trace").env("TF_LOG_PATH", &log).output()?);
         let state = fs::read_to_string(self.site.directory().join("terraform.tfstate"))?;
         let audit = self.site.hosts()[0].root_text(&["cat", "/var/lib/etcd-node/log.jsonl"])?;
         for text in [&run.text, &state, &audit, &fs::read_to_string(log)?] {
@@ -189,22 +183,14 @@ impl Scene {
 
     fn enforces_permissions(&self) -> Outcome {
         let host = &self.site.hosts()[0];
-        for file in [
-            "run-app.crt",
-            "run-app.key",
-            "run-nameless.crt",
-            "run-nameless.key",
-        ] {
+        for file in ["run-app.crt", "run-app.key", "run-nameless.crt", "run-nameless.key"] {
             let place = host.root_directory().join("etc/etcd-client/ssl").join(file);
             fs::copy(self.site.directory().join(file), place)?;
         }
-        for stem in [
-            "/etc/etcd-client/ssl/nameless",
-            "/etc/etcd/ssl/etcd-demo-1-client",
-        ] {
+        for stem in ["/etc/etcd-client/ssl/nameless", "/etc/etcd/ssl/etcd-demo-1-client"] {
             let renew = format!(
-                "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
-                 --certificate {stem}.crt --key {stem}.key"
+                "/opt/etcd-node/current/etcd-node renew --force --issuer \
+                 /etc/etcd/issuers/main.json --certificate {stem}.crt --key {stem}.key"
             );
             host.root_text(&["sh", "-c", &renew])?;
         }
@@ -217,18 +203,10 @@ impl Scene {
         self.expect("default", "put zzz 1", "OK")?;
         self.expect("default", "get /app/a", DENIED)?;
         self.expect("default", "auth disable", DENIED)?;
-        self.expect(
-            "default",
-            "--user root:chosen get /app/a",
-            "authentication failed",
-        )?;
+        self.expect("default", "--user root:chosen get /app/a", "authentication failed")?;
         for name in ["nameless", "run-nameless"] {
             self.expect(name, "get /app/a", DENIED)?;
-            self.expect(
-                name,
-                &format!("--user login:{} put /app/b 1", PASSWORDS[0]),
-                "OK",
-            )?;
+            self.expect(name, &format!("--user login:{} put /app/b 1", PASSWORDS[0]), "OK")?;
         }
         Ok(())
     }
@@ -249,38 +227,24 @@ impl Scene {
         apply.expect_output("user stray exists, but is not configured");
         self.expect("app", "put /flag 1", DENIED)?;
         self.expect("app", "get /other/a", DENIED)?;
-        self.expect(
-            "nameless",
-            &format!("--user login:{} put /app/b 1", PASSWORDS[0]),
-            "OK",
-        )
+        self.expect("nameless", &format!("--user login:{} put /app/b 1", PASSWORDS[0]), "OK")
     }
 
     fn changes_passwords(&self) -> Outcome {
-        let both = RBAC
-            .replace("_version = \"1\"", "_version = \"2\"")
-            .replace(
-                "user \"app\" {",
-                "user \"app\" {\npassword = var.password\npassword_version = \"1\"",
-            );
+        let both = RBAC.replace("_version = \"1\"", "_version = \"2\"").replace(
+            "user \"app\" {",
+            "user \"app\" {\npassword = var.password\npassword_version = \"1\"",
+        );
         self.site.write("rbac.tf", &both)?;
         let apply = self.converge(PASSWORDS[1])?;
         apply.expect_output("user \"login\" can no longer log in with a previous password");
         let put = |user: &str, password: &str| format!("--user {user}:{password} put /app/b 1");
-        self.expect(
-            "nameless",
-            &put("login", PASSWORDS[0]),
-            "authentication failed",
-        )?;
+        self.expect("nameless", &put("login", PASSWORDS[0]), "authentication failed")?;
         self.expect("nameless", &put("login", PASSWORDS[1]), "OK")?;
         self.expect("nameless", &put("app", PASSWORDS[1]), "OK")?;
         self.site.write("rbac.tf", RBAC)?;
         self.converge(PASSWORDS[0])?;
-        self.expect(
-            "nameless",
-            &put("app", PASSWORDS[1]),
-            "authentication failed",
-        )?;
+        self.expect("nameless", &put("app", PASSWORDS[1]), "authentication failed")?;
         self.expect("app", "put /app/a 1", "OK")
     }
 
@@ -288,23 +252,15 @@ impl Scene {
     fn imports(&self) -> Outcome {
         self.as_root("user add stray --no-password")?;
         self.site.write("snapshot.tf", SNAPSHOT)?;
-        self.run(
-            PASSWORDS[0],
-            "apply -auto-approve -target=etcd_snapshot.demo",
-        )?
-        .expect_ok();
+        self.run(PASSWORDS[0], "apply -auto-approve -target=etcd_snapshot.demo")?.expect_ok();
         self.site.run(&["state", "rm", RESOURCE])?.expect_ok();
         self.run(PASSWORDS[0], "plan")?
             .expect_output("the cluster already has other users or roles");
         let import = format!("import {RESOURCE} demo@{}", self.site.hosts()[1].address());
         self.run(PASSWORDS[0], &import)?.expect_ok();
         let state = self.site.state(RESOURCE)?;
-        assert_eq!(
-            state["role"]["app"]["permission"][0]["prefix"], "/app/",
-            "{state}"
-        );
-        self.converge(PASSWORDS[0])?
-            .expect_output("user \"stray\" loses all access");
+        assert_eq!(state["role"]["app"]["permission"][0]["prefix"], "/app/", "{state}");
+        self.converge(PASSWORDS[0])?.expect_output("user \"stray\" loses all access");
         assert!(!self.as_root("user list")?.contains("stray"));
         Ok(())
     }
@@ -312,7 +268,8 @@ impl Scene {
     fn operates_the_cluster(&self) -> Outcome {
         let hosts = self.site.hosts();
         let timers = "rm -rf /srv/backups/* /var/lib/etcd-node/backups/demo.json
-            systemctl start etcd-backup-demo defragment-etcd-demo; find /srv/backups -name '*.age' | grep .";
+            systemctl start etcd-backup-demo defragment-etcd-demo; find /srv/backups -name '*.age' \
+                      | grep .";
         hosts[0].root_text(&["sh", "-ec", timers])?;
         let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
         hosts[2].root_text(&["sh", "-ec", lose])?;
@@ -324,34 +281,25 @@ impl Scene {
         let snapshot = self.site.state("etcd_snapshot.demo")?;
         let from = &snapshot["location"];
         self.configure_cluster(&format!(
-            "{ADMINISTRATOR}\nrestore {{\n from = {from}\n trigger = \"1\"\n identity = file(\"identity.txt\")\n }}"
+            "{ADMINISTRATOR}\nrestore {{\n from = {from}\n trigger = \"1\"\n identity = \
+             file(\"identity.txt\")\n }}"
         ))?;
         self.converge(PASSWORDS[0])?;
-        assert!(
-            !self
-                .site
-                .member(1)
-                .etcdctl(&["user", "list"])?
-                .contains("stray")
-        );
+        assert!(!self.site.member(1).etcdctl(&["user", "list"])?.contains("stray"));
         self.expect("app", "put /flag 1", DENIED)
     }
 
     fn disables_only_on_request(&self) -> Outcome {
         self.configure_cluster("")?;
         self.site.write("rbac.tf", "")?;
-        self.run(PASSWORDS[0], "plan")?
-            .expect_output("admin_user cannot be removed");
+        self.run(PASSWORDS[0], "plan")?.expect_output("admin_user cannot be removed");
         self.configure_cluster(ADMINISTRATOR)?;
-        self.converge(PASSWORDS[0])?
-            .expect_output("authentication stays enabled");
+        self.converge(PASSWORDS[0])?.expect_output("authentication stays enabled");
         self.expect("app", "put /flag 1", DENIED)?;
         self.site.write("rbac.tf", RBAC)?;
         self.run(PASSWORDS[0], "apply -auto-approve")?.expect_ok();
-        self.site.write(
-            "rbac.tf",
-            &RBAC.replace("  cluster =", "  enabled = false\n  cluster ="),
-        )?;
+        self.site
+            .write("rbac.tf", &RBAC.replace("  cluster =", "  enabled = false\n  cluster ="))?;
         self.run(PASSWORDS[0], "apply -auto-approve")?
             .expect_output("authentication will be disabled");
         self.expect("app", "put /flag 1", "OK")?;
@@ -367,8 +315,7 @@ fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcom
     let recipient = Age::new(site.directory())?.recipient;
     let clients = format!("{CLIENTS}locals {{\n recipient = \"{recipient}\"\n}}\n");
     site.write("clients.tf", &clients.replace(" key_file", "# key_file"))?;
-    site.plan()?
-        .expect_output("Two certificates use /etc/etcd-client/ssl/etcd-demo-client.key on");
+    site.plan()?.expect_output("Two certificates use /etc/etcd-client/ssl/etcd-demo-client.key on");
     site.write("clients.tf", &clients)?;
     site.write("ephemeral.tf", EPHEMERAL)?;
     site.apply()?.expect_ok();
@@ -393,24 +340,17 @@ mod soak {
     fn admin_user_regains_a_cluster_whose_authentication_was_enabled_by_hand() -> Outcome {
         let site = Site::running("rbac-by-hand")?;
         let member = site.member(1);
-        for words in [
-            "user add root:secret",
-            "user grant-role root root",
-            "auth enable",
-        ] {
+        for words in ["user add root:secret", "user grant-role root root", "auth enable"] {
             member.etcdctl(&words.split(' ').collect::<Vec<_>>())?;
         }
         let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", lose])?;
-        site.plan()?
-            .expect_output("set admin_user = \"root\" instead");
+        site.plan()?.expect_output("set admin_user = \"root\" instead");
         site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         assert_eq!(
-            site.member(3)
-                .etcdctl(&["--user", "root:secret", "user", "list"])?
-                .trim(),
+            site.member(3).etcdctl(&["--user", "root:secret", "user", "list"])?.trim(),
             "root"
         );
         site.down()
@@ -427,20 +367,13 @@ mod soak {
         site.apply()?.expect_ok();
         let enabled = site.member(1).etcdctl(&["auth", "status"])?;
         assert!(enabled.contains("Status: true"), "{enabled}");
-        let status = || {
-            site.member(2)
-                .etcdctl(&["endpoint", "status", "--write-out=json"])
-        };
+        let status = || site.member(2).etcdctl(&["endpoint", "status", "--write-out=json"]);
         let before: serde_json::Value = serde_json::from_str(&status()?)?;
-        let id = before[0]["Status"]["header"]["member_id"]
-            .as_u64()
-            .ok_or("an ID")?;
+        let id = before[0]["Status"]["header"]["member_id"].as_u64().ok_or("an ID")?;
         until("node 2 is the leader", || {
             // Only the leader accepts this.
-            let transfer = |number| {
-                site.member(number)
-                    .etcdctl(&["move-leader", &format!("{id:x}")])
-            };
+            let transfer =
+                |number| site.member(number).etcdctl(&["move-leader", &format!("{id:x}")]);
             (1..=3).any(|number| transfer(number).is_ok())
         })?;
         let after = status()?;

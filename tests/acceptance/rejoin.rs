@@ -8,10 +8,12 @@ const CLUSTER: &str = "etcd_cluster.demo";
 
 /// What remains after a reinstallation that keeps the data disk: files with an unassigned UID.
 const REINSTALL: &str = "
-systemctl disable --now etcd-demo-3 step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
+systemctl disable --now etcd-demo-3 step-renew-demo-peer.timer step-renew-demo-server.timer \
+                         step-renew-demo-client.timer
 rm /etc/tmpfiles.d/00-etcd-demo.conf
-rm -rf /etc/systemd/system/etcd-demo-3.service /etc/systemd/system/step-renew-demo-* /etc/etcd /etc/etcd-node \
-  /opt/etcd /opt/step /opt/bin /opt/etcd-node /var/lib/etcd-node
+rm -rf /etc/systemd/system/etcd-demo-3.service /etc/systemd/system/step-renew-demo-* /etc/etcd \
+                         /etc/etcd-node /opt/etcd /opt/step /opt/bin /opt/etcd-node \
+                         /var/lib/etcd-node
 systemctl daemon-reload
 userdel etcd-demo
 chown 4242:4242 /var/lib/etcd
@@ -27,13 +29,9 @@ fn remove(site: &Site, keys: &[usize]) -> Outcome {
         let id = line.and_then(|line| line.split(',').next());
         let id = id.ok_or("the member is in the list")?.to_owned();
         // etcd refuses until the members have been connected for a few seconds.
-        until("the member is removed", || {
-            first.etcdctl(&["member", "remove", &id]).is_ok()
-        })?;
+        until("the member is removed", || first.etcdctl(&["member", "remove", &id]).is_ok())?;
         // It may have been the leader.
-        until("there is a leader", || {
-            first.etcdctl(&["endpoint", "health"]).is_ok()
-        })?;
+        until("there is a leader", || first.etcdctl(&["endpoint", "health"]).is_ok())?;
     }
     Ok(())
 }
@@ -73,12 +71,7 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_output("see \"Quorum is lost\" in the guide \"Disaster recovery\"");
-    let restore = code(
-        "docs/guides/when-hosts-die.md",
-        "## Quorum is lost",
-        "terraform",
-    )?
-    .concat();
+    let restore = code("docs/guides/when-hosts-die.md", "## Quorum is lost", "terraform")?.concat();
     site.write("main.tf", &site.with(&restore)?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
@@ -87,9 +80,7 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     site.apply()?.expect_ok();
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     for number in [2, 3] {
-        let value = site
-            .member(number)
-            .etcdctl(&["get", "key", "--print-value-only"])?;
+        let value = site.member(number).etcdctl(&["get", "key", "--print-value-only"])?;
         assert_eq!(value.trim(), "value");
     }
     site.expect_no_change()?;
@@ -107,7 +98,8 @@ mod soak {
         for removed in [&[3][..], &[2, 3]] {
             remove(&site, removed)?;
             if removed.len() > 1 {
-                // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
+                // A removed majority is indistinguishable from the other side of a
+                // `force-new-cluster`.
                 site.plan()?.expect_output("Split brain");
                 for key in removed {
                     let data = format!("/var/lib/etcd/etcd-demo-{key}");
@@ -124,7 +116,8 @@ mod soak {
             plan.expect_output(&format!("add node {} as a learner", removed[0]));
             let created = calls(&site)?;
             site.expect_no_change()?;
-            // The setting that lets a member start without data is removed before it becomes a voter.
+            // The setting that lets a member start without data is removed before it becomes a
+            // voter.
             for key in removed {
                 let is = |call: &'static str| {
                     move |(node, name): &(String, String)| *node == key.to_string() && name == call
@@ -132,20 +125,13 @@ mod soak {
                 let started = created.iter().rposition(is("ControlUnit"));
                 let running = &created[started.ok_or("the member is started")?..];
                 let written = running.iter().position(is("Ensure"));
-                let promoted = running
-                    .iter()
-                    .position(|(_, name)| name == "PromoteLearner");
-                assert!(
-                    written.is_some() && written < promoted,
-                    "{key}: {created:?}"
-                );
+                let promoted = running.iter().position(|(_, name)| name == "PromoteLearner");
+                assert!(written.is_some() && written < promoted, "{key}: {created:?}");
             }
             for key in removed {
                 let member = site.member(*key);
                 until("the member has the data", || {
-                    member
-                        .etcdctl(&["get", "key"])
-                        .is_ok_and(|text| text.contains("value"))
+                    member.etcdctl(&["get", "key"]).is_ok_and(|text| text.contains("value"))
                 })?;
             }
         }
@@ -179,9 +165,7 @@ mod soak {
         plan.expect_output("prepare the host of node 3");
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
-        let value = site
-            .member(3)
-            .etcdctl(&["get", "key", "--print-value-only"])?;
+        let value = site.member(3).etcdctl(&["get", "key", "--print-value-only"])?;
         assert_eq!(value.trim(), "value");
         site.expect_no_change()?;
         site.down()

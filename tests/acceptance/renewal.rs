@@ -30,7 +30,8 @@ systemctl restart step-renew-demo-peer.timer step-renew-demo-server.timer step-r
 const AS_WRITTEN: &str = "
 rm -r /run/systemd/system/step-renew-demo-*.d
 systemctl daemon-reload
-systemctl restart step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
+systemctl restart step-renew-demo-peer.timer step-renew-demo-server.timer \
+                          step-renew-demo-client.timer
 ";
 
 /// Fingerprints of a member's served client and peer certificates, and of its client certificate on
@@ -53,15 +54,7 @@ pub(crate) fn forced(service: &str) -> String {
 /// The start time and PID of a member, which change on restart.
 fn process(member: &Member<'_>) -> Result<String, Box<dyn Error>> {
     let unit = format!("etcd-demo-{}", member.key);
-    let shown = [
-        "systemctl",
-        "show",
-        "-P",
-        "MainPID",
-        "-P",
-        "NRestarts",
-        &unit,
-    ];
+    let shown = ["systemctl", "show", "-P", "MainPID", "-P", "NRestarts", &unit];
     Ok(member.host.root_text(&shown)?)
 }
 
@@ -88,10 +81,7 @@ fn under_load(
         Ok::<_, String>(requests)
     };
     std::thread::scope(|scope| {
-        let clients: Vec<_> = members
-            .iter()
-            .map(|member| scope.spawn(|| client(member)))
-            .collect();
+        let clients: Vec<_> = members.iter().map(|member| scope.spawn(|| client(member))).collect();
         let done = work();
         is_over.store(true, Ordering::Relaxed);
         let mut requests = 0;
@@ -132,41 +122,19 @@ pub(crate) const EXPIRED: &str = "--not-before=-48h --not-after=-1h";
 pub(crate) fn sign_again(member: &Member<'_>, ca: &Host, period: &str) -> Outcome {
     let host = member.host;
     for role in ["peer", "server", "client"] {
-        let stem = format!(
-            "/etc/etcd/ssl/etcd-{}-{}-{role}",
-            member.cluster, member.key
-        );
+        let stem = format!("/etc/etcd/ssl/etcd-{}-{}-{role}", member.cluster, member.key);
         let path = format!("{stem}.crt");
-        let inspect = [
-            "/opt/bin/step",
-            "certificate",
-            "inspect",
-            "--format",
-            "json",
-            &path,
-        ];
+        let inspect = ["/opt/bin/step", "certificate", "inspect", "--format", "json", &path];
         let found: serde_json::Value = serde_json::from_str(&host.root_text(&inspect)?)?;
         let names = &found["extensions"]["subject_alt_name"];
         let sans = [&names["dns_names"], &names["ip_addresses"]];
-        let sans = sans
-            .into_iter()
-            .filter_map(|list| list.as_array())
-            .flatten();
+        let sans = sans.into_iter().filter_map(|list| list.as_array()).flatten();
         let sans: Vec<&str> = sans.filter_map(|name| name.as_str()).collect();
-        let name = found["subject"]["common_name"][0]
-            .as_str()
-            .ok_or("a name")?;
+        let name = found["subject"]["common_name"][0].as_str().ok_or("a name")?;
         let key = host.root_text(&["cat", &format!("{stem}.key")])?;
         let script = ["sh", "-ec", SIGN, "sh", name, &key, &sans.join(" "), period];
         let chain = ca.root_text(&script)?;
-        host.root_text(&[
-            "sh",
-            "-ec",
-            "printf '%s\n' \"$1\" > $2",
-            "sh",
-            &chain,
-            &path,
-        ])?;
+        host.root_text(&["sh", "-ec", "printf '%s\n' \"$1\" > $2", "sh", &chain, &path])?;
     }
     Ok(())
 }
@@ -196,11 +164,7 @@ mod soak {
             }
             Ok(())
         })?;
-        assert_eq!(
-            shown.len(),
-            21 * 9,
-            "each renewed certificate was served immediately"
-        );
+        assert_eq!(shown.len(), 21 * 9, "each renewed certificate was served immediately");
         assert!(requests > 0, "clients sent requests");
         assert_eq!(processes()?, started, "no member was restarted");
         for host in site.hosts() {
@@ -237,12 +201,8 @@ mod soak {
         assert_eq!(processes()?, started, "no member was restarted");
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", AS_WRITTEN])?;
-            let next = host.root_text(&[
-                "systemctl",
-                "list-timers",
-                "--no-legend",
-                "step-renew-demo-*",
-            ])?;
+            let next =
+                host.root_text(&["systemctl", "list-timers", "--no-legend", "step-renew-demo-*"])?;
             assert_eq!(next.lines().count(), 3, "{next}");
             assert!(
                 next.lines().all(|line| line.contains(" left ")),
@@ -252,9 +212,7 @@ mod soak {
         site.expect_no_change()?;
         // The peers accept the renewed certificate when the member restarts with it.
         site.hosts()[1].root_text(&["systemctl", "restart", "etcd-demo-2"])?;
-        until("the second member is back", || {
-            members[1].etcdctl(&["endpoint", "health"]).is_ok()
-        })?;
+        until("the second member is back", || members[1].etcdctl(&["endpoint", "health"]).is_ok())?;
 
         // An unreachable CA is reported and does not disrupt the cluster.
         let renewed = of_all()?;
@@ -263,9 +221,7 @@ mod soak {
         third.root_text(&["sh", "-ec", AT_ONCE])?;
         let service = "step-renew-demo-peer.service";
         until("the renewal has failed", || {
-            third
-                .root_text(&["systemctl", "is-failed", service])
-                .is_ok()
+            third.root_text(&["systemctl", "is-failed", service]).is_ok()
         })?;
         assert_eq!(of_all()?, renewed, "the old certificate is kept");
         let plan = site.plan()?;
@@ -279,10 +235,7 @@ mod soak {
         third.root_text(&["systemctl", "start", service])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "{plan}");
-        assert!(
-            !plan.text.contains("the last renewal of the peer"),
-            "{plan}"
-        );
+        assert!(!plan.text.contains("the last renewal of the peer"), "{plan}");
 
         // On request all certificates are reissued, and the timers stay idle.
         let (before, started) = (of_all()?, processes()?);
@@ -321,9 +274,7 @@ mod soak {
                 &format!("etcd-demo-{number}"),
             ])?;
         }
-        until("all clients are rejected", || {
-            member.etcdctl(&["get", "key"]).is_err()
-        })?;
+        until("all clients are rejected", || member.etcdctl(&["get", "key"]).is_err())?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("the peer certificate has expired, and is no longer accepted");

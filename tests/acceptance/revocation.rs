@@ -93,10 +93,7 @@ mod soak {
         let request = code(SIGNED, "### Sign a request", "shell")?.concat();
         site.write("app.csr", &shell(first, &format!("{request}cat app.csr"))?)?;
         let signed = code(SIGNED, "### Sign a request", "terraform")?.concat();
-        site.write(
-            "app.tf",
-            &signed.replace('}', "revoke_on_destroy = true\n}"),
-        )?;
+        site.write("app.tf", &signed.replace('}', "revoke_on_destroy = true\n}"))?;
         client(&site, "1")?;
         configure(&site, &[1, 2, 3], "")?;
         site.init()?;
@@ -104,10 +101,7 @@ mod soak {
         deliver(&site, first)?;
         let keep = |stem: &str| {
             let from = "/etc/etcd-client/ssl/etcd-demo-client";
-            shell(
-                first,
-                &format!("cp {from}.crt {stem}.crt; cp {from}.key {stem}.key"),
-            )
+            shell(first, &format!("cp {from}.crt {stem}.crt; cp {from}.key {stem}.key"))
         };
         keep("earlier")?;
 
@@ -136,24 +130,21 @@ mod soak {
         shell(third, "systemctl start ssh")?;
         expect_revoked(&site, 1)?;
         assert_eq!(accepts(&site, 3, "latest"), [true; 2]);
-        let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
-                 --certificate /root/latest.crt --key /root/latest.key";
+        let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer \
+                     /etc/etcd/issuers/main.json --certificate /root/latest.crt --key \
+                     /root/latest.key";
         let refused = shell(first, renew).expect_err("not renewable").to_string();
         assert!(refused.contains("401 Unauthorized"), "{refused}");
 
         // It catches up, and a new member starts with the list.
-        site.plan()?
-            .expect_output("certificates that other members have revoked");
+        site.plan()?.expect_output("certificates that other members have revoked");
         configure(&site, &[1, 3, 4], enabled)?;
         site.apply()?.expect_ok();
         expect_revoked(&site, 3)?;
         expect_revoked(&site, 4)?;
 
         // The timer's service restores a deleted CRL, and an apply repairs a damaged one.
-        shell(
-            first,
-            &format!("rm {CRL}; systemctl is-active restore-crl-etcd-demo.timer"),
-        )?;
+        shell(first, &format!("rm {CRL}; systemctl is-active restore-crl-etcd-demo.timer"))?;
         shell(first, "systemctl start restore-crl-etcd-demo.service")?;
         expect_revoked(&site, 1)?;
         for member in [0, 2, 3] {
@@ -164,11 +155,7 @@ mod soak {
         assert_eq!(process()?, started);
         site.expect_no_change()?;
         let files = ["etcd-demo-revoked-serials", "etcd-demo.crl.copy"].map(str::to_owned);
-        frozen::keep_files(
-            "revocation",
-            &first.root_directory().join("etc/etcd"),
-            &files,
-        )?;
+        frozen::keep_files("revocation", &first.root_directory().join("etc/etcd"), &files)?;
         site.down()
     }
 }

@@ -34,10 +34,7 @@ fn without_variables(text: &str) -> String {
 #[test]
 fn secrets_stay_where_they_were_generated() -> Outcome {
     let access = || Access::SudoWithPassword("ops".to_owned());
-    let site = Site::new(
-        "secrets",
-        vec![HostSpec::new(Release::Bookworm).access(access()); 1],
-    )?;
+    let site = Site::new("secrets", vec![HostSpec::new(Release::Bookworm).access(access()); 1])?;
     let host = &site.hosts()[0];
     let password = fs::read_to_string(host.sudo_password_file().ok_or("a password")?)?;
     let password = password.trim();
@@ -88,26 +85,16 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
     ] {
         let content = host.root_text(&["cat", path])?;
         // Search for the longest line of each key.
-        let line = content
-            .lines()
-            .max_by_key(|line| line.len())
-            .unwrap_or_default();
+        let line = content.lines().max_by_key(|line| line.len()).unwrap_or_default();
         assert!(line.len() >= 20, "{path} holds a secret: {content}");
         secrets.push((path, line.to_owned()));
         let mode = host.root_text(&["stat", "-c", "%a", path])?;
         // step-ca reads two of them, as a dedicated user.
-        let expected = if path.contains("/intermediate_") {
-            "440"
-        } else {
-            "400"
-        };
+        let expected = if path.contains("/intermediate_") { "440" } else { "400" };
         assert_eq!(mode, expected, "{path}");
     }
     let key = fs::read_to_string(host.private_key_file())?;
-    secrets.push((
-        "the login key",
-        key.lines().nth(2).unwrap_or_default().to_owned(),
-    ));
+    secrets.push(("the login key", key.lines().nth(2).unwrap_or_default().to_owned()));
     let mut places = Vec::new();
     files(site.directory(), &mut places);
     places.retain(|path| !path.ends_with("test.auto.tfvars.json"));
@@ -115,26 +102,23 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
         assert!(!outputs.contains(secret), "{name} is printed");
         for place in &places {
             let content = fs::read(place)?;
-            let found = content
-                .windows(secret.len())
-                .any(|part| part == secret.as_bytes());
+            let found = content.windows(secret.len()).any(|part| part == secret.as_bytes());
             // Core's own trace names variables' values only as (sensitive value).
             assert!(!found, "{name} is in {}", place.display());
         }
     }
     // On the host: no world-readable file, no argument and no environment holds one.
     for (name, secret) in secrets.iter().skip(1) {
-        let search = "grep -rlsF -f - /etc /opt /var/lib /run /var/log 2>/dev/null | while read -r file; do \
-                      find \"$file\" \\( -perm /007 -o -perm /070 ! -group step-ca \\); done";
+        let search = "grep -rlsF -f - /etc /opt /var/lib /run /var/log 2>/dev/null | while read \
+                      -r file; do find \"$file\" \\( -perm /007 -o -perm /070 ! -group step-ca \
+                      \\); done";
         let script = format!("printf '%s' \"$1\" | ({search})");
         let readable = host.root_text(&["sh", "-c", &script, "sh", secret])?;
         assert_eq!(readable, "", "{name} is stored in a world-readable file");
-        let script = "for p in /proc/[0-9]*; do [ \"$p\" = /proc/$$ ] && continue; tr '\\0' '\\n' < $p/cmdline; \
-                      done 2>/dev/null | grep -cF -- \"$1\" || true";
-        let captured: usize = host
-            .root_text(&["sh", "-c", script, "sh", secret])?
-            .trim()
-            .parse()?;
+        let script = "for p in /proc/[0-9]*; do [ \"$p\" = /proc/$$ ] && continue; tr '\\0' '\\n' \
+                      < $p/cmdline; done 2>/dev/null | grep -cF -- \"$1\" || true";
+        let captured: usize =
+            host.root_text(&["sh", "-c", script, "sh", secret])?.trim().parse()?;
         // The searching shell and the command that started it contain the text themselves.
         assert!(captured <= 4, "{name} is an argument of a process");
     }

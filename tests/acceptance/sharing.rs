@@ -16,15 +16,8 @@ fn answers(host: &Host, url: &str, cluster: &str, role: &str, ca: Option<&str>) 
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     let root = ca.map(|ca| format!("/etc/etcd/ssl/{ca}-root_ca.crt"));
     // The peer port advertises HTTP/2 but does not support it.
-    let mut argv = vec![
-        "curl",
-        "--http1.1",
-        "--silent",
-        "--show-error",
-        "--fail",
-        "--max-time",
-        "10",
-    ];
+    let mut argv =
+        vec!["curl", "--http1.1", "--silent", "--show-error", "--fail", "--max-time", "10"];
     match &root {
         Some(root) => argv.extend(["--cacert", root]),
         None => argv.push("--insecure"),
@@ -42,14 +35,7 @@ fn trusted(host: &Host) -> Result<String, Box<dyn Error>> {
 
 /// The lifetime of a certificate on the host, in seconds.
 fn lifetime_s(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
-    let inspect = [
-        "/opt/bin/step",
-        "certificate",
-        "inspect",
-        "--format",
-        "json",
-        path,
-    ];
+    let inspect = ["/opt/bin/step", "certificate", "inspect", "--format", "json", path];
     let reported: serde_json::Value = serde_json::from_str(&host.root_text(&inspect)?)?;
     Ok(reported["validity"]["length"].as_i64().ok_or("a length")?)
 }
@@ -95,10 +81,7 @@ resource "etcd_cluster" "{name}" {{
         for directory in ["/etc/step-ca", "/etc/step-ca-own"] {
             for name in ["root_ca", "intermediate_ca"] {
                 let lifetime_s = lifetime_s(host, &format!("{directory}/certs/{name}.crt"))?;
-                assert!(
-                    (years..=years + 60).contains(&lifetime_s),
-                    "{name}: {lifetime_s} s"
-                );
+                assert!((years..=years + 60).contains(&lifetime_s), "{name}: {lifetime_s} s");
             }
         }
 
@@ -109,10 +92,8 @@ resource "etcd_cluster" "{name}" {{
             until("the cluster responds after the boot", || {
                 answers(host, &url, cluster, "client", Some(cluster))
             })?;
-            let (other, _) = clusters
-                .iter()
-                .find(|(other, _)| *other != cluster)
-                .ok_or("two clusters")?;
+            let (other, _) =
+                clusters.iter().find(|(other, _)| *other != cluster).ok_or("two clusters")?;
             assert!(
                 !answers(host, &url, other, "client", None),
                 "{cluster} accepts a certificate of {other}"
@@ -133,10 +114,7 @@ resource "etcd_cluster" "{name}" {{
             "ls -d /etc/step-ca-own /etc/systemd/system/step-ca-own*",
         ]);
         assert!(left.is_err(), "{left:?}");
-        assert_eq!(
-            host.root_text(&["systemctl", "is-active", "step-ca"])?,
-            "active"
-        );
+        assert_eq!(host.root_text(&["systemctl", "is-active", "step-ca"])?, "active");
         let url = format!("https://{address}:2379/health");
         assert!(answers(host, &url, "main", "client", Some("main")));
         site.expect_no_change()?;
@@ -162,34 +140,16 @@ resource "etcd_cluster" "{name}" {{
         let trust = trusted(host)?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
-        assert_eq!(
-            trusted(host)?,
-            trust,
-            "our CA must not be in the system trust store"
-        );
-        let members = [
-            ("k8s", 2379, "3.5.35"),
-            ("events", 2479, "3.6.16"),
-            ("config", 2579, "3.7.3"),
-        ]
-        .map(|(cluster, port, version)| {
-            (
-                Member {
-                    host,
-                    cluster,
-                    key: "1",
-                    port,
-                    other_port: None,
+        assert_eq!(trusted(host)?, trust, "our CA must not be in the system trust store");
+        let members =
+            [("k8s", 2379, "3.5.35"), ("events", 2479, "3.6.16"), ("config", 2579, "3.7.3")].map(
+                |(cluster, port, version)| {
+                    (Member { host, cluster, key: "1", port, other_port: None }, version)
                 },
-                version,
-            )
-        });
+            );
         for (member, version) in &members {
             let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
-            assert!(
-                status.contains(&format!("\"version\":\"{version}\"")),
-                "{status}"
-            );
+            assert!(status.contains(&format!("\"version\":\"{version}\"")), "{status}");
             for (other, _) in &members {
                 let answer = member.etcdctl_as(other.cluster, &["get", "key"]);
                 assert_eq!(
@@ -232,32 +192,19 @@ resource "etcd_cluster" "{name}" {{
         ])?
         .expect_ok();
         assert_eq!([running("k8s")?, running("config")?], before);
-        assert!(
-            members[0]
-                .0
-                .etcdctl(&["endpoint", "health"])?
-                .contains("is healthy")
-        );
+        assert!(members[0].0.etcdctl(&["endpoint", "health"])?.contains("is healthy"));
         // Its state is lost, and is recovered from the hosts.
         let address = "etcd_cluster.this[\"k8s\"]";
         site.run(&["state", "rm", address])?.expect_ok();
         let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
         assert_ne!(again.code, 0, "{again}");
         again.expect_output("Cluster k8s already exists on");
-        let addresses: Vec<String> = site
-            .hosts()
-            .iter()
-            .map(|host| host.address().to_string())
-            .collect();
+        let addresses: Vec<String> =
+            site.hosts().iter().map(|host| host.address().to_string()).collect();
         let id = format!("k8s@{}", addresses.join(","));
-        site.run(&["import", "-no-color", address, &id])?
-            .expect_ok();
-        let plan = site.run(&[
-            "plan",
-            "-detailed-exitcode",
-            "-no-color",
-            &format!("-target={address}"),
-        ])?;
+        site.run(&["import", "-no-color", address, &id])?.expect_ok();
+        let plan =
+            site.run(&["plan", "-detailed-exitcode", "-no-color", &format!("-target={address}")])?;
         assert_eq!(plan.code, 0, "nothing differs after an import: {plan}");
         site.destroy()?.expect_ok();
         site.down()

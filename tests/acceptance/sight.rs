@@ -35,9 +35,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     for words in ["ready k8s 3 of 3", "ready main", "none none"] {
         all.expect_output(words);
     }
-    newcomer
-        .follow(&commands("## Check one cluster")?[0])?
-        .expect_output("follower");
+    newcomer.follow(&commands("## Check one cluster")?[0])?.expect_output("follower");
     let anywhere = newcomer.follow(&commands("## Use a remote state, or none")?[0])?;
     anywhere.expect_ok();
     assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
@@ -47,20 +45,12 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     let program = newcomer.home().join(".local/bin/terraform-provider-etcd");
     for words in [&["status"][..], &["discover", &first.address().to_string()]] {
         let mut command = std::process::Command::new(&program);
-        command
-            .current_dir(newcomer.home())
-            .args(words)
-            .args(["--user", first.user()]);
+        command.current_dir(newcomer.home()).args(words).args(["--user", first.user()]);
         command.arg("--identity").arg(first.private_key_file());
         command.arg("--known-hosts").arg(first.known_hosts_file());
         let started = Instant::now();
         Run::from(command.output()?).expect_ok();
-        let _ = writeln!(
-            std::io::stderr(),
-            "{} took {:?}",
-            words[0],
-            started.elapsed()
-        );
+        let _ = writeln!(std::io::stderr(), "{} took {:?}", words[0], started.elapsed());
     }
 
     // It refreshes by itself, shows the latest steps, and exits when its reader does.
@@ -80,9 +70,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     assert_eq!(doctor.code, 1, "{doctor}");
     doctor.expect_output("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
     host.root_text(&["systemctl", "start", "etcd-k8s-2"])?;
-    newcomer
-        .follow(&commands("## Export HTML or JSON")?[0])?
-        .expect_ok();
+    newcomer.follow(&commands("## Export HTML or JSON")?[0])?.expect_ok();
     let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
     assert_eq!(json["clusters"][0]["healthy_members"], 3, "{json}");
     let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
@@ -99,15 +87,12 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     newcomer.follow("rm terraform.tfstate* *.tf")?.expect_ok();
     // An unmanaged etcd is not listed.
     let other = "systemd-run --unit=other /opt/bin/etcd-3.* --name=theirs --data-dir=/run/theirs \
-                 --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
+                 --listen-client-urls=http://127.0.0.1:12379 \
+                 --advertise-client-urls=http://127.0.0.1:12379 \
                  --listen-peer-urls=http://127.0.0.1:12380";
     host.root_text(&["sh", "-c", other])?;
     add_unmanaged_units(host)?;
-    let commands = code(
-        TAKE_OVER,
-        "## Import a cluster that this provider created",
-        "shell",
-    )?;
+    let commands = code(TAKE_OVER, "## Import a cluster that this provider created", "shell")?;
     newcomer.follow(&commands[0])?.expect_ok();
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
     let found = fs::read_to_string(newcomer.home().join("main.tf"))?;
@@ -134,10 +119,8 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
         ])?;
     }
     let anywhere = code(SEE, "## Use a remote state, or none", "shell")?.concat();
-    let of_hosts = anywhere
-        .lines()
-        .find(|line| line.contains("--host"))
-        .ok_or("a command for hosts")?;
+    let of_hosts =
+        anywhere.lines().find(|line| line.contains("--host")).ok_or("a command for hosts")?;
     let nothing = newcomer.follow(of_hosts)?;
     assert_eq!(nothing.code, 3, "{nothing}");
     site.down()

@@ -29,7 +29,8 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     let host = &site.hosts()[0];
     let request = code(GUIDE, "### Sign a request", "shell")?.concat().replace(
         "/CN=any",
-        "/CN=root -addext subjectAltName=DNS:main.ca.etcd.internal -addext basicConstraints=CA:TRUE",
+        "/CN=root -addext subjectAltName=DNS:main.ca.etcd.internal -addext \
+         basicConstraints=CA:TRUE",
     );
     site.write("app.csr", &shell(host, &format!("{request}cat app.csr"))?)?;
     let resource = code(GUIDE, "### Sign a request", "terraform")?.concat();
@@ -46,10 +47,11 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     for requested in ["main.ca.etcd.internal", "CA:TRUE"] {
         assert!(!shown.contains(requested), "{shown}");
     }
-    let put = "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert root.crt --cert app.crt --key app.key put a b";
+    let put = "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert root.crt --cert \
+               app.crt --key app.key put a b";
     shell(host, put)?;
-    let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
-                 --certificate /root/app.crt --key /root/app.key";
+    let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer \
+                 /etc/etcd/issuers/main.json --certificate /root/app.crt --key /root/app.key";
     let refused = shell(host, renew).expect_err("not renewable").to_string();
     assert!(refused.contains("401 Unauthorized"), "{refused}");
 

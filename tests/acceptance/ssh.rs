@@ -17,8 +17,7 @@ pub(crate) fn shell(host: &Host, script: &str) -> Outcome {
 pub(crate) fn until_waiting(log: &Path, reason: &str) -> Outcome {
     until(reason, || {
         let text = fs::read_to_string(log).unwrap_or_default();
-        text.lines()
-            .any(|line| line.contains("waiting for the host") && line.contains(reason))
+        text.lines().any(|line| line.contains("waiting for the host") && line.contains(reason))
     })
 }
 
@@ -30,20 +29,11 @@ fn provider(site: &Site, ssh: &str) -> String {
 }
 
 fn move_sshd(host: &Host) -> Outcome {
-    shell(
-        host,
-        "echo 'Port 2202' > /etc/ssh/sshd_config.d/port.conf; systemctl restart ssh",
-    )
+    shell(host, "echo 'Port 2202' > /etc/ssh/sshd_config.d/port.conf; systemctl restart ssh")
 }
 
 fn host_key(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
-    let line = host.root_text(&[
-        "cut",
-        "-d",
-        " ",
-        "-f1,2",
-        "/etc/ssh/ssh_host_ed25519_key.pub",
-    ])?;
+    let line = host.root_text(&["cut", "-d", " ", "-f1,2", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
     Ok(line.trim().to_owned())
 }
 
@@ -100,10 +90,7 @@ resource "etcd_snapshot" "first" {{
         until_waiting(&log, "root")?;
         shell(host, "systemctl stop ssh")?;
         until_waiting(&log, "refused the connection")?;
-        shell(
-            host,
-            "mv /root/later /root/.ssh/authorized_keys; systemctl start ssh",
-        )
+        shell(host, "mv /root/later /root/.ssh/authorized_keys; systemctl start ssh")
     })();
     if booted.is_err() {
         apply.kill()?;
@@ -118,30 +105,16 @@ resource "etcd_snapshot" "first" {{
             "etcd_client_certificate.app",
         ] {
             let state = site.state(address)?;
-            assert_eq!(
-                state["host_keys"],
-                json!({"1": host_key(host)?}),
-                "{address}"
-            );
+            assert_eq!(state["host_keys"], json!({"1": host_key(host)?}), "{address}");
             assert_eq!(state["status"], "ready", "{address}");
         }
         site.expect_no_change()
     };
     expect_pinned()?;
-    command(
-        &site,
-        &[
-            "status",
-            "--identity",
-            &host.private_key_file().display().to_string(),
-        ],
-    )?
-    .expect_output("1 of 1");
+    command(&site, &["status", "--identity", &host.private_key_file().display().to_string()])?
+        .expect_output("1 of 1");
 
-    shell(
-        host,
-        "rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh",
-    )?;
+    shell(host, "rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh")?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_output("has changed since it was pinned");
@@ -155,9 +128,7 @@ resource "etcd_snapshot" "first" {{
 fn command(site: &Site, arguments: &[&str]) -> Result<Run, Box<dyn std::error::Error>> {
     let mut command = Command::new(tests::workdir::provider(&Home::open()?)?.binary);
     command.args(arguments).current_dir(site.directory());
-    command
-        .env("HOME", site.directory())
-        .env_remove("SSH_AUTH_SOCK");
+    command.env("HOME", site.directory()).env_remove("SSH_AUTH_SOCK");
     Ok(command.output()?.into())
 }
 
@@ -171,8 +142,10 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     // Like Tailscale SSH, this server accepts `tail` by the method `none`.
     shell(
         host,
-        "useradd -m tail; passwd -d tail; echo 'tail ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/tail
-         printf 'PasswordAuthentication yes\\nPermitEmptyPasswords yes\\n' > /etc/ssh/sshd_config.d/00-none.conf
+        "useradd -m tail; passwd -d tail; echo 'tail ALL=(ALL) NOPASSWD: ALL' > \
+         /etc/sudoers.d/tail
+         printf 'PasswordAuthentication yes\\nPermitEmptyPasswords yes\\n' > \
+         /etc/ssh/sshd_config.d/00-none.conf
          systemctl restart ssh",
     )?;
     // Only the gate reaches this address.
@@ -185,9 +158,8 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     let (address, gate) = (host.address(), gate.address());
     let write_config = |route: &str| {
         let text = format!(
-            "Host {hidden}\n Port 2202\n HostKeyAlias {address}\n {route}\n\
-             Host outer inner\n HostName {gate}\n\
-             Host *\n User root\n IdentityFile {}\n UserKnownHostsFile {}\n",
+            "Host {hidden}\n Port 2202\n HostKeyAlias {address}\n {route}\nHost outer inner\n \
+             HostName {gate}\nHost *\n User root\n IdentityFile {}\n UserKnownHostsFile {}\n",
             key.display(),
             known.display()
         );
@@ -195,8 +167,8 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     };
     write_config("ProxyJump outer,inner")?;
     let ca = format!(
-        "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n active_node = \"1\"\n \
-         nodes = {{ \"1\" = {{ host = \"{hidden}\", address = \"{address}\" }} }}\n}}\n"
+        "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n active_node = \"1\"\n nodes = \
+         {{ \"1\" = {{ host = \"{hidden}\", address = \"{address}\" }} }}\n}}\n"
     );
     let config_file = format!("config_file = \"{}\"", path.display());
     site.write("main.tf", &(provider(&site, &config_file) + &ca))?;
@@ -204,10 +176,7 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     site.apply()?.expect_ok();
     let expect_refresh = |site: &Site, how: &str| -> Outcome {
         let plan = site.plan()?;
-        assert!(
-            plan.code == 0 && !plan.text.contains("Warning:"),
-            "{how}: {plan}"
-        );
+        assert!(plan.code == 0 && !plan.text.contains("Warning:"), "{how}: {plan}");
         Ok(())
     };
 
@@ -215,20 +184,11 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     discovered.expect_ok();
     site.write("main.tf", &discovered.text)?;
     expect_refresh(&site, "the configuration of discover")?;
-    write_config(&format!(
-        "ProxyCommand ssh -F {} -W %h:%p outer",
-        path.display()
-    ))?;
+    write_config(&format!("ProxyCommand ssh -F {} -W %h:%p outer", path.display()))?;
     expect_refresh(&site, "ProxyCommand")?;
 
-    let node = format!(
-        "port = 2202\nknown_hosts = \"{hidden} {}\"",
-        host_key(host)?
-    );
-    let tunnel = format!(
-        "{node}\nproxy_command = \"ssh -F {} -W %h:%p outer\"",
-        path.display()
-    );
+    let node = format!("port = 2202\nknown_hosts = \"{hidden} {}\"", host_key(host)?);
+    let tunnel = format!("{node}\nproxy_command = \"ssh -F {} -W %h:%p outer\"", path.display());
     site.write(
         "main.tf",
         &(provider(
@@ -239,8 +199,7 @@ fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
     expect_refresh(&site, "the method none")?;
     site.write("main.tf", &(provider(&site, &tunnel) + &ca))?;
     let escaped = fs::read_to_string(&key)?.replace('\n', "\\n");
-    site.environment
-        .push(("ETCD_SSH_PRIVATE_KEY", escaped.into()));
+    site.environment.push(("ETCD_SSH_PRIVATE_KEY", escaped.into()));
     expect_refresh(&site, "a key in the environment")?;
     site.down()
 }
@@ -254,10 +213,7 @@ mod soak {
         let [authority, member] = site.hosts() else {
             return Err("two hosts".into());
         };
-        let key = format!(
-            "private_key_file = \"{}\"",
-            authority.private_key_file().display()
-        );
+        let key = format!("private_key_file = \"{}\"", authority.private_key_file().display());
         let trusting =
             format!("{key}\nknown_hosts_file = \"/dev/null\"\ntrust_on_first_use = true");
         let resources = format!(
@@ -294,10 +250,7 @@ resource "etcd_cluster" "shop" {{
         site.init()?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_output(&format!(
-            "the host key of {} is unknown",
-            authority.address()
-        ));
+        apply.expect_output(&format!("the host key of {} is unknown", authority.address()));
 
         site.set(&json!({"ca_pins": true}))?;
         site.apply()?.expect_ok();

@@ -76,27 +76,15 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
         .env("TF_LOG", "trace")
         .env("TF_LOG_PATH", &log)
         .output()?;
-    assert!(
-        added.status.success(),
-        "{}",
-        String::from_utf8_lossy(&added.stderr)
-    );
+    assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stderr));
     let key = "/etc/step-ca/secrets/intermediate_ca_key";
     let content = first.root_text(&["cat", key])?;
     assert_eq!(second.root_text(&["cat", key])?, content);
     let substance = content.lines().nth(4).ok_or("a key")?;
     for place in [log, site.directory().join("terraform.tfstate")] {
-        assert!(
-            !fs::read_to_string(&place)?.contains(substance),
-            "{}",
-            place.display()
-        );
+        assert!(!fs::read_to_string(&place)?.contains(substance), "{}", place.display());
     }
-    assert!(
-        second
-            .root_text(&["systemctl", "is-active", "step-ca"])
-            .is_err()
-    );
+    assert!(second.root_text(&["systemctl", "is-active", "step-ca"]).is_err());
     site.expect_no_change()?;
 
     // The host with the CA is lost.
@@ -108,11 +96,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     let start_time = Instant::now();
     site.apply()?.expect_ok();
     // This takes 13 s on an idle machine, of which 10 s are the timeout for the unreachable host.
-    let _ = writeln!(
-        io::stderr(),
-        "another CA signs after {:?}",
-        start_time.elapsed()
-    );
+    let _ = writeln!(io::stderr(), "another CA signs after {:?}", start_time.elapsed());
     renew(third)?;
     assert_eq!(site.state("etcd_cluster.demo")?, cluster);
     let now = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
@@ -121,19 +105,13 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     // It returns without knowing that another node is active.
     first.boot()?;
     until("step-ca is up again", || {
-        first
-            .root_text(&["systemctl", "is-active", "step-ca"])
-            .is_ok()
+        first.root_text(&["systemctl", "is-active", "step-ca"]).is_ok()
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("the node still signs, but node 2");
     site.apply()?.expect_ok();
-    assert!(
-        first
-            .root_text(&["systemctl", "is-active", "step-ca"])
-            .is_err()
-    );
+    assert!(first.root_text(&["systemctl", "is-active", "step-ca"]).is_err());
     site.expect_no_change()?;
 
     // Without its host, the CA continues on the node that has its keys.
@@ -172,12 +150,10 @@ mod soak {
         site.expect_no_change()?;
         site.hosts()[2].root_text(&["systemctl", "stop", "step-ca"])?;
         renew(&site.hosts()[2])?;
-        let issue = "useradd -G users ada; runuser -u ada -- sudo -n /opt/etcd-node/current/etcd-node issue --cluster demo \
-                 --ca main < /dev/null";
-        let refused = site.hosts()[0]
-            .root_text(&["sh", "-ec", issue])
-            .expect_err("a standby")
-            .to_string();
+        let issue = "useradd -G users ada; runuser -u ada -- sudo -n \
+                     /opt/etcd-node/current/etcd-node issue --cluster demo --ca main < /dev/null";
+        let refused =
+            site.hosts()[0].root_text(&["sh", "-ec", issue]).expect_err("a standby").to_string();
         assert!(refused.contains("is a standby"), "{refused}");
         site.down()
     }

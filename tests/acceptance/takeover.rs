@@ -62,10 +62,7 @@ impl OlderCa {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::DigitalSignature,
-        ];
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
         let pem = params.self_signed(&key)?.pem();
         let issuer = Issuer::new(params, key);
         Ok(Self { pem, issuer })
@@ -77,10 +74,8 @@ impl OlderCa {
         let names = [host.address().to_string(), "127.0.0.1".to_owned()];
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name.push(DnType::CommonName, "member");
-        params.extended_key_usages = vec![
-            ExtendedKeyUsagePurpose::ClientAuth,
-            ExtendedKeyUsagePurpose::ServerAuth,
-        ];
+        params.extended_key_usages =
+            vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];
         let certificate = params.signed_by(&key, &self.issuer)?;
         Ok([certificate.pem(), key.serialize_pem()])
     }
@@ -138,16 +133,10 @@ impl Layout {
         let flags = [
             ("name", self.name.to_owned()),
             ("data-dir", self.data.to_owned()),
-            (
-                "listen-client-urls",
-                format!("https://{address}:2379,https://127.0.0.1:2379"),
-            ),
+            ("listen-client-urls", format!("https://{address}:2379,https://127.0.0.1:2379")),
             ("advertise-client-urls", format!("https://{address}:2379")),
             ("listen-peer-urls", format!("https://{address}:2380")),
-            (
-                "initial-advertise-peer-urls",
-                format!("https://{address}:2380"),
-            ),
+            ("initial-advertise-peer-urls", format!("https://{address}:2380")),
             ("initial-cluster", members.to_owned()),
             ("initial-cluster-token", "demo".to_owned()),
         ];
@@ -166,27 +155,17 @@ impl Layout {
                 let mut text = lines.collect::<Vec<_>>().concat();
                 for side in ["client", "peer"] {
                     text.extend([side, "-transport-security:\n  client-cert-auth: true\n"]);
-                    text.extend(
-                        files
-                            .iter()
-                            .map(|(name, value)| format!("  {name}: {value}\n")),
-                    );
+                    text.extend(files.iter().map(|(name, value)| format!("  {name}: {value}\n")));
                 }
-                (
-                    format!("ExecStart={BINARY} --config-file={path}"),
-                    path,
-                    text,
-                )
+                (format!("ExecStart={BINARY} --config-file={path}"), path, text)
             }
             Options::Variables(path) => {
                 let variable = |name: &str, value: &str| {
                     let name = name.to_uppercase().replace('-', "_");
                     format!("ETCD_{name}={value}\n")
                 };
-                let mut text: String = flags
-                    .iter()
-                    .map(|(name, value)| variable(name, value))
-                    .collect();
+                let mut text: String =
+                    flags.iter().map(|(name, value)| variable(name, value)).collect();
                 for prefix in ["", "peer-"] {
                     text += &variable(&format!("{prefix}client-cert-auth"), "true");
                     let files = files.iter();
@@ -194,16 +173,12 @@ impl Layout {
                         files.map(|(name, value)| variable(&format!("{prefix}{name}"), value)),
                     );
                 }
-                (
-                    format!("EnvironmentFile={path}\nExecStart={BINARY}"),
-                    path,
-                    text,
-                )
+                (format!("EnvironmentFile={path}\nExecStart={BINARY}"), path, text)
             }
         };
         let unit = format!(
-            "[Service]\nType=notify\nUser=etcd\n{start}\nRestart=always\n\
-             [Install]\nWantedBy=multi-user.target\n"
+            "[Service]\nType=notify\nUser=etcd\n{start}\nRestart=always\n[Install]\n\
+             WantedBy=multi-user.target\n"
         );
         let [certificate, key] = ca.issue(host)?;
         let root = host.root_directory();
@@ -211,7 +186,8 @@ impl Layout {
             "sh",
             "-ec",
             &format!(
-                "id etcd >/dev/null 2>&1 || useradd --system --home /var/lib/etcd etcd; mkdir -p {tls} {} /etc/etcd",
+                "id etcd >/dev/null 2>&1 || useradd --system --home /var/lib/etcd etcd; mkdir -p \
+                 {tls} {} /etc/etcd",
                 self.data
             ),
         ])?;
@@ -219,11 +195,7 @@ impl Layout {
             fs::write(root.join(path.trim_start_matches('/')), unit)?;
         } else {
             // The package has started a cluster of its own.
-            host.root_text(&[
-                "sh",
-                "-ec",
-                "systemctl stop etcd; rm -rf /var/lib/etcd/default/*",
-            ])?;
+            host.root_text(&["sh", "-ec", "systemctl stop etcd; rm -rf /var/lib/etcd/default/*"])?;
         }
         for (path, text) in [
             (path, &text),
@@ -237,8 +209,9 @@ impl Layout {
             "sh",
             "-ec",
             &format!(
-                "ln -s {tls}/ca.crt {tls}/client-ca.crt; chown -R etcd:etcd /var/lib/etcd {tls}; chmod 700 {} {tls}; chmod 600 {tls}/member.key; \
-                 systemctl daemon-reload; systemctl enable --quiet {unit}; systemctl start --no-block {unit}",
+                "ln -s {tls}/ca.crt {tls}/client-ca.crt; chown -R etcd:etcd /var/lib/etcd {tls}; \
+                 chmod 700 {} {tls}; chmod 600 {tls}/member.key; systemctl daemon-reload; \
+                 systemctl enable --quiet {unit}; systemctl start --no-block {unit}",
                 self.data,
                 unit = self.unit
             ),
@@ -280,27 +253,15 @@ impl Older {
         client.root_text(&["sh", "-ec", RENEWERS])?;
         let [certificate, key] = ca.issue(client)?;
         let home = client.root_directory().join("root");
-        for (name, text) in [
-            ("ca.crt", &ca.pem),
-            ("c.crt", &certificate),
-            ("c.key", &key),
-        ] {
+        for (name, text) in [("ca.crt", &ca.pem), ("c.crt", &certificate), ("c.key", &key)] {
             fs::write(home.join(name), text)?;
         }
         let endpoints = site.hosts().iter();
         let endpoints = endpoints.map(|host| format!("https://{}:2379", host.address()));
         let endpoints = endpoints.collect::<Vec<_>>().join(",");
-        let older = Self {
-            site,
-            ca,
-            endpoints,
-        };
-        until("the existing cluster serves", || {
-            older.ask(&["put", "key", "kept"]).is_ok()
-        })?;
-        until("all its members serve", || {
-            older.ask(&["endpoint", "health"]).is_ok()
-        })?;
+        let older = Self { site, ca, endpoints };
+        until("the existing cluster serves", || older.ask(&["put", "key", "kept"]).is_ok())?;
+        until("all its members serve", || older.ask(&["endpoint", "health"]).is_ok())?;
         Ok(older)
     }
 
@@ -372,30 +333,19 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     let (site, before) = (&older.site, older.ids()?);
     let (starts, first) = (older.starts()?, &site.hosts()[0]);
     // The quickstart's variables are not needed.
-    let discovery = code(
-        GUIDE,
-        "## Import a cluster that this provider created",
-        "terraform",
-    )?
-    .concat()
-    .replace("10.0.1.10", &first.address().to_string());
+    let discovery = code(GUIDE, "## Import a cluster that this provider created", "terraform")?
+        .concat()
+        .replace("10.0.1.10", &first.address().to_string());
     site.set(&serde_json::json!({}))?;
     site.write("main.tf", &(site.head() + &discovery))?;
     site.apply()?.expect_ok();
     let found = site.state("data.etcd_discovery.all")?;
-    for tool in [
-        "etcd-ansible",
-        "the Debian package",
-        "Kubespray",
-        "trusts the CA in",
-    ] {
+    for tool in ["etcd-ansible", "the Debian package", "Kubespray", "trusts the CA in"] {
         assert!(found["others"].to_string().contains(tool), "{found}");
     }
     let text = site.head() + found["configuration"].as_str().ok_or("a text")?;
-    let line = text
-        .lines()
-        .find(|line| line.starts_with("  take_over"))
-        .ok_or_else(|| text.clone())?;
+    let line =
+        text.lines().find(|line| line.starts_with("  take_over")).ok_or_else(|| text.clone())?;
     let configure =
         |more: &str| site.write("main.tf", &text.replace(line, &format!("{line}\n{more}")));
     let apply = |messages: &str| {
@@ -409,26 +359,20 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
         site.write("snapshot.tf", SNAPSHOT)?;
         apply("adopt the running members without restarting them")?;
         let status = site.state("data.etcd_status.adopted")?;
-        assert_eq!(
-            status["clusters"]["demo"]["health"], "ready",
-            "{}",
-            status["text"]
-        );
+        assert_eq!(status["clusters"]["demo"]["health"], "ready", "{}", status["text"]);
         site.write("snapshot.tf", "")?;
         let plan = site.plan()?;
-        plan.expect_output("etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3");
+        plan.expect_output(
+            "etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes \
+             /var/lib/etcd/etcd-demo-3",
+        );
         // Debian's is the only true difference.
         plan.expect_output("Options that change: version from 3.5.16 to 3.5.21.");
         plan.expect_output("\"1: etcd-backup.timer\",");
 
         // The previous tool renews a certificate.
         for (ending, text) in ["crt", "key"].iter().zip(older.ca.issue(first)?) {
-            fs::write(
-                first
-                    .root_directory()
-                    .join(format!("etc/etcd/ssl/member.{ending}")),
-                text,
-            )?;
+            fs::write(first.root_directory().join(format!("etc/etcd/ssl/member.{ending}")), text)?;
         }
         configure(&code(GUIDE, "### Retire", "hcl")?[0])?;
         apply("member.crt was renewed since it was copied")?;
@@ -438,10 +382,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
         assert_eq!(older.starts()?, starts, "nothing was restarted");
 
         // It also lets a member trust one more CA.
-        let (tls, added) = (
-            first.root_directory().join("etc/etcd/ssl"),
-            OlderCa::new()?.pem,
-        );
+        let (tls, added) = (first.root_directory().join("etc/etcd/ssl"), OlderCa::new()?.pem);
         fs::write(tls.join("ca.crt"), format!("{}{added}", older.ca.pem))?;
         configure(&code(GUIDE, "### Converge", "hcl")?[0])?;
         apply("take over node 2 from etcd.service with one restart")?;
@@ -455,9 +396,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
 
     for ((host, layout), number) in site.hosts().iter().zip(&LAYOUTS).zip(1..) {
         host.reboot()?;
-        until("all members are back", || {
-            older.ask(&["endpoint", "health"]).is_ok()
-        })?;
+        until("all members are back", || older.ask(&["endpoint", "health"]).is_ok())?;
         let list = ["systemctl", "list-units", "--plain", "--no-legend"];
         let running = ["--state=active", "etcd*.service"];
         let running = host.root_text(&[&list[..], &running].concat())?;
@@ -471,10 +410,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     site.write("main.tf", &text.replace(line, ""))?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    assert!(
-        older.ask(&["get", "key"]).is_err(),
-        "no certificate of the old CA is accepted"
-    );
+    assert!(older.ask(&["get", "key"]).is_err(), "no certificate of the old CA is accepted");
     // The CA that discovery wrote has the name of the cluster.
     let ca = "--cacert=/etc/etcd/ssl/demo-root_ca.crt";
     for number in 1..=3 {
@@ -494,12 +430,8 @@ mod soak {
         let older = Older::new("half-taken")?;
         let (site, before) = (&older.site, older.ids()?);
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
-        site.run(&["apply", "-auto-approve", "-target=etcd_step_ca.main"])?
-            .expect_ok();
-        site.write(
-            "main.tf",
-            &site.with("take_over = true\nconverge = \"now\"")?,
-        )?;
+        site.run(&["apply", "-auto-approve", "-target=etcd_step_ca.main"])?.expect_ok();
+        site.write("main.tf", &site.with("take_over = true\nconverge = \"now\"")?)?;
         let mut kills = 0;
         let written = older.write_during(|| {
             kills = apply_with_kills(site, Kill::Calls)?;
@@ -529,9 +461,7 @@ mod soak {
         for (host, layout) in site.hosts().iter().zip(&LAYOUTS) {
             host.root_text(&["systemctl", "restart", layout.unit])?;
         }
-        until("all members are back", || {
-            older.ask(&["endpoint", "health"]).is_ok()
-        })?;
+        until("all members are back", || older.ask(&["endpoint", "health"]).is_ok())?;
         site.apply()?.expect_ok();
         site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
         apply_with_kills(site, Kill::Calls)?;

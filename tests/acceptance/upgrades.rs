@@ -34,9 +34,10 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
 
     // If the new version does not start, the first member is rolled back and the others are
     // unaffected.
-    let stops = "cd /etc/systemd/system && mkdir etcd-demo-$0.service.d && printf '[Service]\\nExecStartPre=grep -q \
-                 etcd-3.5.21 /etc/systemd/system/etcd-demo-%s.service\\n' $0 > etcd-demo-$0.service.d/old.conf && \
-                 systemctl daemon-reload";
+    let stops = "cd /etc/systemd/system && mkdir etcd-demo-$0.service.d && printf \
+                 '[Service]\\nExecStartPre=grep -q etcd-3.5.21 \
+                 /etc/systemd/system/etcd-demo-%s.service\\n' $0 > \
+                 etcd-demo-$0.service.d/old.conf && systemctl daemon-reload";
     for (host, number) in site.hosts().iter().zip(["1", "2", "3"]) {
         host.root_text(&["sh", "-c", stops, number])?;
     }
@@ -53,7 +54,10 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
-    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; 0 further failures tolerated meanwhile");
+    plan.expect_output(
+        "restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; 0 further failures \
+         tolerated meanwhile",
+    );
     plan.expect_output("continue to etcd 3.6.16 in the same way");
     plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3");
     let members = [1, 2, 3].map(|number| site.member(number));
@@ -93,16 +97,14 @@ mod soak {
         site.write("main.tf", &old)?;
         site.apply()?.expect_ok();
         let (member, host) = (site.member(1), &site.hosts()[0]);
-        let v2 = "cd /etc/etcd; echo 'enable-v2: true' >> etcd-demo-1-conf.yaml; systemctl restart etcd-demo-1; cd ssl; \
-              curl -fsS --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key -XPUT -d value=1 \
-              https://127.0.0.1:2379/v2/keys/old";
+        let v2 = "cd /etc/etcd; echo 'enable-v2: true' >> etcd-demo-1-conf.yaml; systemctl restart \
+                  etcd-demo-1; cd ssl; curl -fsS --cacert root_ca.crt --cert \
+                  etcd-demo-1-client.crt --key etcd-demo-1-client.key -XPUT -d value=1 \
+                  https://127.0.0.1:2379/v2/keys/old";
         host.root_text(&["sh", "-ec", v2])?;
         site.apply()?.expect_ok();
         let guide = code("docs/guides/upgrade.md", "# Upgrade etcd", "terraform")?.concat();
-        let version = guide
-            .lines()
-            .find(|line| line.contains("version"))
-            .ok_or("no version")?;
+        let version = guide.lines().find(|line| line.contains("version")).ok_or("no version")?;
         let new = old.replace("version = \"3.5.21\"", version);
         site.write("main.tf", &new)?;
         let refused = site.apply()?;

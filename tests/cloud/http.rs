@@ -32,11 +32,7 @@ impl Request {
         Self {
             method: method.to_owned(),
             path: decoded(path),
-            query: query
-                .split('&')
-                .filter(|pair| !pair.is_empty())
-                .map(pair)
-                .collect(),
+            query: query.split('&').filter(|pair| !pair.is_empty()).map(pair).collect(),
             ..Self::default()
         }
     }
@@ -54,12 +50,7 @@ pub struct Reply {
 
 impl Reply {
     pub(crate) fn new(status: u16, body: impl Into<Vec<u8>>) -> Self {
-        Self {
-            status,
-            headers: Vec::new(),
-            pause: Duration::ZERO,
-            body: body.into(),
-        }
+        Self { status, headers: Vec::new(), pause: Duration::ZERO, body: body.into() }
     }
 
     pub(crate) fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {
@@ -103,14 +94,10 @@ pub(crate) fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Reque
         request.headers.insert(name, value);
     }
     if request.headers.contains_key("expect") {
-        stream
-            .get_mut()
-            .write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
+        stream.get_mut().write_all(b"HTTP/1.1 100 Continue\r\n\r\n")?;
     }
     let length = request.headers.get("content-length");
-    let length = length
-        .and_then(|length| length.parse().ok())
-        .unwrap_or_default();
+    let length = length.and_then(|length| length.parse().ok()).unwrap_or_default();
     request.body = vec![0; length];
     stream.read_exact(&mut request.body)?;
     Ok(Some(request))
@@ -118,11 +105,8 @@ pub(crate) fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Reque
 
 /// Writes a response.
 pub(crate) fn write(stream: &mut TcpStream, reply: &Reply) -> io::Result<()> {
-    let mut head = format!(
-        "HTTP/1.1 {} .\r\ncontent-length: {}\r\n",
-        reply.status,
-        reply.body.len()
-    );
+    let mut head =
+        format!("HTTP/1.1 {} .\r\ncontent-length: {}\r\n", reply.status, reply.body.len());
     for (name, value) in &reply.headers {
         head += name;
         head += ": ";

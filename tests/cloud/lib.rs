@@ -89,10 +89,7 @@ impl Cloud {
     pub fn start_at(address: IpAddr) -> Self {
         let listener = TcpListener::bind((address, 0)).expect("a free port");
         let address = listener.local_addr().expect("it is bound");
-        let (state, is_over) = (
-            Arc::<Mutex<State>>::default(),
-            Arc::new(AtomicBool::new(false)),
-        );
+        let (state, is_over) = (Arc::<Mutex<State>>::default(), Arc::new(AtomicBool::new(false)));
         let (shared, over) = (Arc::clone(&state), Arc::clone(&is_over));
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -103,11 +100,7 @@ impl Cloud {
                 thread::spawn(move || serve(&state, stream));
             }
         });
-        Self {
-            address,
-            state,
-            is_over,
-        }
+        Self { address, state, is_over }
     }
 
     /// URL of both services.
@@ -139,10 +132,7 @@ impl Cloud {
 
     /// Stores an object directly.
     pub fn put(&self, key: &str, bytes: Vec<u8>) {
-        held(&self.state)
-            .objects
-            .whole
-            .insert(key.to_owned(), bytes);
+        held(&self.state).objects.whole.insert(key.to_owned(), bytes);
     }
 
     /// Multipart uploads that are neither completed nor aborted.
@@ -179,9 +169,7 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
     while let Ok(Some(request)) = http::read(&mut stream) {
         let reply = if let Some(target) = request.headers.get("x-amz-target") {
             let (operation, mut state) = (target.trim_start_matches("TrentService."), held(state));
-            state
-                .kms_log
-                .push(format!("{operation} {}", kms::signer(&request)));
+            state.kms_log.push(format!("{operation} {}", kms::signer(&request)));
             match state.take_fault(operation, &request) {
                 Some(Fault::Error(status, code)) => kms::error(status, code),
                 _ => state.secrets.answer(&request),
@@ -189,23 +177,15 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
         } else {
             let operation = s3::operation(&request);
             let mut state = held(state);
-            state
-                .log
-                .push(format!("{operation} {}", &request.path[1..]));
+            state.log.push(format!("{operation} {}", &request.path[1..]));
             match state.take_fault(operation, &request) {
                 None => state.objects.answer(request),
                 Some(Fault::Stall) => {
                     let healed = Arc::clone(&state.healed);
                     let waited = healed.wait_while(state, |state| !state.faults.is_empty());
-                    waited
-                        .unwrap_or_else(PoisonError::into_inner)
-                        .objects
-                        .answer(request)
+                    waited.unwrap_or_else(PoisonError::into_inner).objects.answer(request)
                 }
-                Some(Fault::LateBody(pause)) => Reply {
-                    pause,
-                    ..state.objects.answer(request)
-                },
+                Some(Fault::LateBody(pause)) => Reply { pause, ..state.objects.answer(request) },
                 Some(Fault::Cut) => return,
                 Some(Fault::Error(status, code) | Fault::Header(_, status, code)) => {
                     s3::error(status, code)

@@ -72,7 +72,8 @@ impl Objects {
                 let id = self.uploads_started.to_string();
                 self.uploads.insert(id.clone(), BTreeMap::new());
                 let result = format!(
-                    "<InitiateMultipartUploadResult><UploadId>{id}</UploadId></InitiateMultipartUploadResult>"
+                    "<InitiateMultipartUploadResult><UploadId>{id}</UploadId></\
+                     InitiateMultipartUploadResult>"
                 );
                 Reply::new(200, result)
             }
@@ -95,11 +96,10 @@ impl Objects {
                     .flat_map(|part| digest(&SHA256, part).as_ref().to_vec())
                     .collect();
                 let confirmed = format!("{}-{}", checksum(&digests), parts.len());
-                self.whole
-                    .insert(key, parts.into_values().flatten().collect());
+                self.whole.insert(key, parts.into_values().flatten().collect());
                 let result = format!(
-                    "<CompleteMultipartUploadResult><ChecksumSHA256>{confirmed}</ChecksumSHA256>\
-                     </CompleteMultipartUploadResult>"
+                    "<CompleteMultipartUploadResult><ChecksumSHA256>{confirmed}</ChecksumSHA256></\
+                     CompleteMultipartUploadResult>"
                 );
                 Reply::new(200, result)
             }
@@ -144,7 +144,8 @@ impl Objects {
         for (key, bytes) in self.whole.iter().filter(|(key, _)| key.starts_with(prefix)) {
             let _ = write!(
                 text,
-                "<{entry}><Key>{key}</Key>{version}<LastModified>2026-12-21T09:30:00.000Z</LastModified><Size>{}</Size></{entry}>",
+                "<{entry}><Key>{key}</Key>{version}<LastModified>2026-12-21T09:30:00.000Z</\
+                 LastModified><Size>{}</Size></{entry}>",
                 bytes.len()
             );
         }

@@ -1,4 +1,5 @@
-//! The contract cases on real hosts. Their transcript is what the model of the simulation is held to.
+//! The contract cases on real hosts. Their transcript is what the model of the simulation is held
+//! to.
 //!
 //! `UPDATE_EXPECT=1 cargo lab test contract::real_hosts_with_the_oldest` rewrites it.
 
@@ -15,9 +16,10 @@ use serde_json::json;
 use tests::Site;
 
 /// Overwrites a key on the first member until a write fails.
-const FILL: &str = "s=/etc/etcd/ssl; for i in $(seq 40); do head -c 1000000 /dev/zero | /opt/bin/etcdctl \
-    --endpoints https://127.0.0.1:2379 --command-timeout 30s --cacert $s/main-root_ca.crt \
-    --cert $s/etcd-k8s-1-client.crt --key $s/etcd-k8s-1-client.key put key || exit 0; done; exit 1";
+const FILL: &str = "s=/etc/etcd/ssl; for i in $(seq 40); do head -c 1000000 /dev/zero | \
+                    /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --command-timeout 30s \
+                    --cacert $s/main-root_ca.crt --cert $s/etcd-k8s-1-client.crt --key \
+                    $s/etcd-k8s-1-client.key put key || exit 0; done; exit 1";
 
 fn target(host: &Host) -> Target {
     let mut profile = Profile::new(host.user());
@@ -26,9 +28,7 @@ fn target(host: &Host) -> Target {
         passphrase: None,
         certificate_file: None,
     });
-    profile
-        .known_hosts
-        .push(KnownHosts::File(host.known_hosts_file()));
+    profile.known_hosts.push(KnownHosts::File(host.known_hosts_file()));
     Target {
         host: host.address().to_string(),
         port: 22,
@@ -67,9 +67,7 @@ fn check(version: &str) -> Result<(), Box<dyn Error>> {
             version,
             bucket: format!("{}/{}", bucket.endpoint(), bucket.name()),
             fill_database: &|| {
-                site.hosts()[0]
-                    .root_text(&["sh", "-c", FILL])
-                    .expect("a full database");
+                site.hosts()[0].root_text(&["sh", "-c", FILL]).expect("a full database");
             },
             crash: &|numbers| {
                 for number in numbers {
@@ -80,10 +78,7 @@ fn check(version: &str) -> Result<(), Box<dyn Error>> {
         cases.run().await
     });
     if std::env::var_os("UPDATE_EXPECT").is_some() {
-        fs::write(
-            concat!(env!("CARGO_MANIFEST_DIR"), "/contract/transcript.txt"),
-            transcript,
-        )?;
+        fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/contract/transcript.txt"), transcript)?;
     } else {
         cases::compare(&transcript);
     }

@@ -25,10 +25,7 @@ fn syntax(argument: &Arg) -> String {
 fn description(argument: &Arg) -> String {
     let help = argument.get_help().expect("every argument has a help text");
     // Markdown would interpret these characters in paths.
-    let mut text = format!("{help}.")
-        .replace('*', "\\*")
-        .replace('~', "\\~")
-        .replace('|', "\\|");
+    let mut text = format!("{help}.").replace('*', "\\*").replace('~', "\\~").replace('|', "\\|");
     if !argument.get_action().takes_values() {
         return text;
     }
@@ -37,10 +34,7 @@ fn description(argument: &Arg) -> String {
     }
     let values = argument.get_possible_values();
     if !values.is_empty() {
-        let names: Vec<&str> = values
-            .iter()
-            .map(clap::builder::PossibleValue::get_name)
-            .collect();
+        let names: Vec<&str> = values.iter().map(clap::builder::PossibleValue::get_name).collect();
         let _ = write!(text, " One of `{}`.", names.join("`, `"));
     }
     if argument.get_value_delimiter().is_some() {
@@ -58,19 +52,11 @@ fn section(command: &mut Command) -> String {
         usage.trim_start_matches("Usage: ")
     );
     let arguments = command.get_arguments();
-    for (index, argument) in arguments
-        .filter(|argument| argument.get_id() != "help")
-        .enumerate()
-    {
+    for (index, argument) in arguments.filter(|argument| argument.get_id() != "help").enumerate() {
         if index == 0 {
             text += "\n| Argument | Description |\n|---|---|\n";
         }
-        let _ = writeln!(
-            text,
-            "| `{}` | {} |",
-            syntax(argument),
-            description(argument)
-        );
+        let _ = writeln!(text, "| `{}` | {} |", syntax(argument), description(argument));
     }
     text
 }
@@ -83,9 +69,7 @@ fn the_cli_reference_matches_the_definitions() {
     let page = fs::read_to_string(root().join("docs").join(PAGE)).expect("the page");
     let (introduction, _) = page.split_once(MARKER).expect("the marker");
     let commands = definition.get_subcommands_mut();
-    let sections: String = commands
-        .filter(|command| command.get_name() != "help")
-        .map(section)
-        .collect();
+    let sections: String =
+        commands.filter(|command| command.get_name() != "help").map(section).collect();
     check(PAGE, &format!("{introduction}{MARKER}{sections}"));
 }

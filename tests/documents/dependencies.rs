@@ -35,16 +35,9 @@ const BANNED: [&str; 4] = ["native-tls", "openssl", "openssl-sys", "ring"];
 const SOURCE: &str = "registry+https://github.com/rust-lang/crates.io-index";
 
 fn cargo(arguments: &[&str]) -> String {
-    let output = Command::new("cargo")
-        .current_dir(root())
-        .args(arguments)
-        .output()
-        .expect("cargo is there");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    let output =
+        Command::new("cargo").current_dir(root()).args(arguments).output().expect("cargo is there");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).expect("cargo prints text")
 }
 
@@ -77,19 +70,14 @@ fn every_crate_has_an_allowed_license() {
             .unwrap_or_else(|error| panic!("{name}: {error}"));
         let is_allowed = expression.evaluate(|one| LICENCES.contains(&one.to_string().as_str()));
         assert!(is_allowed, "{name}: licence {licence}");
-        assert!(
-            !BANNED.contains(&name.as_str()),
-            "{name}: a second TLS stack"
-        );
+        assert!(!BANNED.contains(&name.as_str()), "{name}: a second TLS stack");
     }
 }
 
 #[test]
 fn every_crate_comes_from_the_registry() {
     let lock = fs::read_to_string(root().join("Cargo.lock")).expect("it is committed");
-    let sources = lock
-        .lines()
-        .filter_map(|line| line.strip_prefix("source = "));
+    let sources = lock.lines().filter_map(|line| line.strip_prefix("source = "));
     let sources: BTreeSet<&str> = sources.map(|source| source.trim_matches('"')).collect();
     assert_eq!(sources, BTreeSet::from([SOURCE]));
 }
@@ -108,10 +96,7 @@ fn every_direct_dependency_is_documented() {
         .map(|dependency| dependency["name"].as_str().expect("a name").to_owned())
         .filter(|name| !table.contains(&format!("`{name}`")))
         .collect();
-    assert!(
-        missing.is_empty(),
-        "not in docs/architecture.md: {missing:?}"
-    );
+    assert!(missing.is_empty(), "not in docs/architecture.md: {missing:?}");
 }
 
 /// Source files below a directory that create a reqwest client, tests left out.
@@ -119,20 +104,14 @@ fn client_creators(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).expect("a directory of sources") {
         let path = entry.expect("an entry").path();
-        if path
-            .file_stem()
-            .is_some_and(|stem| stem == "tests" || stem == "target")
-        {
+        if path.file_stem().is_some_and(|stem| stem == "tests" || stem == "target") {
             continue;
         }
         if path.is_dir() {
             found.extend(client_creators(&path));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let code = fs::read_to_string(&path).expect("a source");
-            let code = code
-                .split("#[cfg(test)]\nmod tests")
-                .next()
-                .unwrap_or_default();
+            let code = code.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
             let calls = [
                 "Client::builder(",
                 "ClientBuilder::new(",
@@ -157,24 +136,12 @@ fn no_http_client_uses_the_resolver_of_reqwest() {
 #[test]
 fn crates_import_only_what_their_place_allows() {
     const PURE: [&str; 4] = ["core/derive", "core/model", "core/formats", "core/planning"];
-    let metadata: Json = serde_json::from_str(&cargo(&[
-        "metadata",
-        "--locked",
-        "--no-deps",
-        "--format-version=1",
-    ]))
-    .expect("JSON");
-    let sources = format!(
-        "{}/src/",
-        metadata["workspace_root"].as_str().expect("a path")
-    );
+    let metadata: Json =
+        serde_json::from_str(&cargo(&["metadata", "--locked", "--no-deps", "--format-version=1"]))
+            .expect("JSON");
+    let sources = format!("{}/src/", metadata["workspace_root"].as_str().expect("a path"));
     let place = |path: &Json| {
-        Some(
-            path.as_str()?
-                .strip_prefix(&sources)?
-                .trim_end_matches("/Cargo.toml")
-                .to_owned(),
-        )
+        Some(path.as_str()?.strip_prefix(&sources)?.trim_end_matches("/Cargo.toml").to_owned())
     };
     let mut checked = 0;
     for package in metadata["packages"].as_array().expect("a list") {

@@ -7,20 +7,8 @@ use tf_plugin::docs::Group;
 use crate::{links::pages, root};
 
 const CLUSTER: &[Group<'static>] = &[
-    (
-        "Essential",
-        &["name", "nodes", "issuer", "version", "deletion_protection"],
-    ),
-    (
-        "Network",
-        &[
-            "client_port",
-            "peer_port",
-            "server_sans",
-            "metrics_port",
-            "metrics_address",
-        ],
-    ),
+    ("Essential", &["name", "nodes", "issuer", "version", "deletion_protection"]),
+    ("Network", &["client_port", "peer_port", "server_sans", "metrics_port", "metrics_address"]),
     (
         "Client access",
         &[
@@ -66,24 +54,8 @@ const CLUSTER: &[Group<'static>] = &[
             "release_sha256",
         ],
     ),
-    (
-        "Maintenance",
-        &[
-            "defragmentation_hour",
-            "restart_trigger",
-            "renew_trigger",
-            "timeouts",
-        ],
-    ),
-    (
-        "Restore and destroy",
-        &[
-            "restore",
-            "final_snapshot",
-            "delete_data",
-            "forget_unreachable",
-        ],
-    ),
+    ("Maintenance", &["defragmentation_hour", "restart_trigger", "renew_trigger", "timeouts"]),
+    ("Restore and destroy", &["restore", "final_snapshot", "delete_data", "forget_unreachable"]),
     (
         "Takeover and migration",
         &[
@@ -118,11 +90,7 @@ const CLUSTER: &[Group<'static>] = &[
 ];
 
 pub(crate) fn of(resource: &str) -> &'static [Group<'static>] {
-    if resource == "etcd_cluster" {
-        CLUSTER
-    } else {
-        &[]
-    }
+    if resource == "etcd_cluster" { CLUSTER } else { &[] }
 }
 
 #[test]
@@ -132,18 +100,11 @@ fn the_readme_lists_every_guide_in_its_group() {
     assert!(guides.len() > 20, "{guides:?}");
     for path in guides {
         let guide = fs::read_to_string(&path).expect("a guide");
-        let group = guide
-            .lines()
-            .find_map(|line| line.strip_prefix("subcategory: "));
+        let group = guide.lines().find_map(|line| line.strip_prefix("subcategory: "));
         let row = format!("| {} | ", group.expect("a subcategory").trim_matches('"'));
-        let link = format!(
-            "(docs/guides/{})",
-            path.file_name().expect("a file").display()
-        );
+        let link = format!("(docs/guides/{})", path.file_name().expect("a file").display());
         assert!(
-            readme
-                .lines()
-                .any(|line| line.starts_with(&row) && line.contains(&link)),
+            readme.lines().any(|line| line.starts_with(&row) && line.contains(&link)),
             "the README has no row {row:?} with {link}"
         );
     }

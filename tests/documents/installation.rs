@@ -13,16 +13,12 @@ fn every_page_installs_the_package_of_the_provider() -> Outcome {
     assert_eq!(from_git, guide[1]);
     let manifest = fs::read_to_string(root().join("src/provider/Cargo.toml"))?;
     assert!(manifest.starts_with("[package]\nname = \"terraform-provider-etcd\"\n"));
-    for (page, heading) in [
-        ("README.md", "## Install"),
-        ("docs/guides/getting-started.md", "## 2."),
-    ] {
+    for (page, heading) in
+        [("README.md", "## Install"), ("docs/guides/getting-started.md", "## 2.")]
+    {
         let block = &code(page, heading, "shell")?[0];
         let commands = block.lines().filter_map(|line| line.split('#').next());
-        assert!(
-            commands.map(str::trim).eq(guide[0].lines()),
-            "{page}: {block}"
-        );
+        assert!(commands.map(str::trim).eq(guide[0].lines()), "{page}: {block}");
     }
     Ok(())
 }

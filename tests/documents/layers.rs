@@ -93,11 +93,7 @@ fn read(
     folders: &mut BTreeMap<PathBuf, Imports>,
 ) {
     let is_crate = directory.join("Cargo.toml").exists();
-    let (source, parent) = if is_crate {
-        (directory, [].as_slice())
-    } else {
-        (source, parent)
-    };
+    let (source, parent) = if is_crate { (directory, [].as_slice()) } else { (source, parent) };
     for entry in fs::read_dir(directory).expect("a directory of sources") {
         let path = entry.expect("an entry").path();
         let name = path.file_stem().expect("a name").to_string_lossy();

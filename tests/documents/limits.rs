@@ -41,9 +41,7 @@ A response of Proxmox | talos/proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
 
 fn number(text: &str) -> u64 {
     let digits = text.replace(['_', ','], "");
-    digits
-        .parse()
-        .unwrap_or_else(|_| panic!("{text:?} is not a number"))
+    digits.parse().unwrap_or_else(|_| panic!("{text:?} is not a number"))
 }
 
 /// The value of a constant that is a number, a product or a shift. Sizes are in bytes.
@@ -76,11 +74,7 @@ fn every_stated_limit_is_the_constant_of_the_code() {
     let page = fs::read_to_string(root().join("docs/guides/limits.md")).expect("the page");
     let rows: Vec<(&str, &str)> = page
         .lines()
-        .filter_map(|line| {
-            line.strip_prefix("| ")?
-                .strip_suffix(" |")?
-                .split_once(" | ")
-        })
+        .filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "))
         .filter(|(_, limit)| *limit != "Limit")
         .collect();
     assert_eq!(rows.len(), CONSTANTS.lines().count());

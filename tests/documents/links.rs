@@ -11,9 +11,7 @@ use crate::root;
 pub(crate) fn pages(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() {
         let entries = fs::read_dir(path).expect("a directory");
-        return entries
-            .flat_map(|entry| pages(&entry.expect("an entry").path()))
-            .collect();
+        return entries.flat_map(|entry| pages(&entry.expect("an entry").path())).collect();
     }
     let is_page = path.extension().is_some_and(|extension| extension == "md");
     is_page.then(|| path.to_owned()).into_iter().collect()
@@ -51,24 +49,14 @@ fn broken(page: &Path) -> Vec<String> {
                 && (name.is_empty() || has(&fs::read_to_string(target).unwrap_or_default(), name)))
     };
     let bad = links(&text).filter(|link| !is_good(link));
-    bad.map(|link| format!("{}: {link}", page.display()))
-        .collect()
+    bad.map(|link| format!("{}: {link}", page.display())).collect()
 }
 
 #[test]
 fn every_link_resolves() {
-    let places = [
-        "README.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        ".github",
-        "docs",
-        "terragrunt-examples",
-    ];
-    let pages: Vec<_> = places
-        .iter()
-        .flat_map(|place| pages(&root().join(place)))
-        .collect();
+    let places =
+        ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", ".github", "docs", "terragrunt-examples"];
+    let pages: Vec<_> = places.iter().flat_map(|place| pages(&root().join(place))).collect();
     assert!(pages.len() > 20, "{pages:?}");
     let broken: Vec<_> = pages.iter().flat_map(|page| broken(page)).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
@@ -89,27 +77,17 @@ const PUBLISHED: [&str; 8] = [
 #[test]
 fn relative_links_of_published_pages_stay_in_the_published_tree() {
     let docs = root().join("docs").canonicalize().expect("docs");
-    let published: Vec<_> = PUBLISHED
-        .iter()
-        .flat_map(|part| pages(&docs.join(part)))
-        .collect();
+    let published: Vec<_> = PUBLISHED.iter().flat_map(|part| pages(&docs.join(part))).collect();
     assert!(published.len() > 20, "{published:?}");
     let mut leaving = Vec::new();
     for page in &published {
         let text = fs::read_to_string(page).expect("a page");
         for link in links(&text).filter(|link| !link.contains("://") && !link.starts_with('#')) {
             let target = page.with_file_name(link.split('#').next().unwrap_or(link));
-            if !target
-                .canonicalize()
-                .is_ok_and(|target| published.contains(&target))
-            {
+            if !target.canonicalize().is_ok_and(|target| published.contains(&target)) {
                 leaving.push(format!("{}: {link}", page.display()));
             }
         }
     }
-    assert!(
-        leaving.is_empty(),
-        "use absolute URLs for:\n{}",
-        leaving.join("\n")
-    );
+    assert!(leaving.is_empty(), "use absolute URLs for:\n{}", leaving.join("\n"));
 }

@@ -1,4 +1,5 @@
-//! Checks the documentation against the code: generated pages, examples, links, layers and dependencies.
+//! Checks the documentation against the code: generated pages, examples, links, layers and
+//! dependencies.
 //!
 //! `UPDATE_EXPECT=1 cargo test -p tests --test documents` regenerates the pages.
 
@@ -43,9 +44,7 @@ fn example(path: &str) -> String {
 fn examples(resource: &str) -> Vec<String> {
     let directory = root().join("examples/resources").join(resource);
     let entries = fs::read_dir(directory).expect("examples");
-    let mut paths: Vec<_> = entries
-        .map(|entry| entry.expect("an example").path())
-        .collect();
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect("an example").path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "tf"));
     paths.sort();
     let read = |path| fs::read_to_string(path).expect("an example");
@@ -107,11 +106,7 @@ fn every_resource_has_its_page_and_example() {
         let name = resource.type_name();
         let import = root().join(format!("examples/resources/{name}/import.sh"));
         let import = fs::read_to_string(import).unwrap_or_default();
-        assert_eq!(
-            import.is_empty(),
-            NOT_IMPORTABLE.contains(&name),
-            "import.sh of {name}"
-        );
+        assert_eq!(import.is_empty(), NOT_IMPORTABLE.contains(&name), "import.sh of {name}");
         let about = Page {
             name,
             kind: "Resource",
@@ -121,10 +116,7 @@ fn every_resource_has_its_page_and_example() {
             groups: groups::of(name),
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
-        check(
-            &format!("resources/{short}.md"),
-            &page(&about, &resource.schema()),
-        );
+        check(&format!("resources/{short}.md"), &page(&about, &resource.schema()));
     }
 }
 
@@ -133,11 +125,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
     let provider = EtcdProvider::new();
     for (kind, stem, sources) in [
         ("Data Source", "data-source", provider.data_sources()),
-        (
-            "Ephemeral Resource",
-            "ephemeral-resource",
-            provider.ephemeral_resources(),
-        ),
+        ("Ephemeral Resource", "ephemeral-resource", provider.ephemeral_resources()),
     ] {
         for source in sources {
             let name = source.type_name();
@@ -150,10 +138,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
                 groups: &[],
             };
             let short = name.strip_prefix("etcd_").unwrap_or(name);
-            check(
-                &format!("{stem}s/{short}.md"),
-                &page(&about, &source.schema()),
-            );
+            check(&format!("{stem}s/{short}.md"), &page(&about, &source.schema()));
         }
     }
 }
@@ -172,10 +157,7 @@ fn every_list_resource_has_its_page_and_example() {
             groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
-        check(
-            &format!("list-resources/{short}.md"),
-            &page(&about, &list.schema()),
-        );
+        check(&format!("list-resources/{short}.md"), &page(&about, &list.schema()));
     }
 }
 
@@ -192,10 +174,7 @@ fn every_action_has_its_page_and_example() {
             groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
-        check(
-            &format!("actions/{short}.md"),
-            &page(&about, &action.schema()),
-        );
+        check(&format!("actions/{short}.md"), &page(&about, &action.schema()));
     }
 }
 
@@ -218,22 +197,14 @@ fn every_etcd_option_is_documented() {
 
 #[test]
 fn alerts_and_dashboard_are_files() {
-    check(
-        "monitoring/alerts.yaml",
-        &presentation::monitoring::alerts(),
-    );
-    check(
-        "monitoring/dashboard.json",
-        &presentation::monitoring::dashboard(),
-    );
+    check("monitoring/alerts.yaml", &presentation::monitoring::alerts());
+    check("monitoring/dashboard.json", &presentation::monitoring::dashboard());
 }
 
 #[test]
 fn every_schema_is_valid_and_described() {
-    let mut schemas: Vec<(String, Schema)> = resources()
-        .iter()
-        .map(|one| (one.type_name().to_owned(), one.schema()))
-        .collect();
+    let mut schemas: Vec<(String, Schema)> =
+        resources().iter().map(|one| (one.type_name().to_owned(), one.schema())).collect();
     schemas.push(("provider".to_owned(), EtcdProvider::new().schema()));
     let sources = EtcdProvider::new().data_sources().into_iter();
     let sources = sources.chain(EtcdProvider::new().ephemeral_resources());
@@ -256,43 +227,25 @@ const PARTLY_FROZEN: [&str; 3] = ["0.1.0", "0.2.0", "0.2.1"];
 #[test]
 fn every_release_has_frozen_fixtures() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the changelog");
-    let sections = changelog
-        .lines()
-        .filter_map(|line| line.strip_prefix("## "));
+    let sections = changelog.lines().filter_map(|line| line.strip_prefix("## "));
     for (version, _) in sections.filter_map(|section| section.split_once(" - ")) {
         let fixtures = root().join("tests/fixtures");
         let interface = format!("interfaces/{version}.txt");
         let items = fs::read_to_string(fixtures.join(&interface)).unwrap_or_default();
-        let resources = items
-            .lines()
-            .filter_map(|line| line.strip_prefix("resource "));
+        let resources = items.lines().filter_map(|line| line.strip_prefix("resource "));
         let mut types: Vec<&str> = resources.filter(|item| !item.contains('.')).collect();
         let mut files = vec![interface, format!("ledger/{version}.json")];
         if PARTLY_FROZEN.contains(&version) {
-            types = vec![
-                "etcd_cluster",
-                "etcd_step_ca",
-                "talos_artifact",
-                "talos_artifact_copy",
-            ];
+            types = vec!["etcd_cluster", "etcd_step_ca", "talos_artifact", "talos_artifact_copy"];
         } else {
             files.push(format!("backup/{version}/identity.txt"));
         }
-        for (attribute, kind) in [
-            ("point_in_time_recovery", "deltas"),
-            ("certificate_revocation", "revocation"),
-        ] {
-            files.extend(
-                items
-                    .contains(attribute)
-                    .then(|| format!("{kind}/{version}")),
-            );
+        for (attribute, kind) in
+            [("point_in_time_recovery", "deltas"), ("certificate_revocation", "revocation")]
+        {
+            files.extend(items.contains(attribute).then(|| format!("{kind}/{version}")));
         }
-        files.extend(
-            types
-                .iter()
-                .map(|name| format!("state/{name}-{version}.json")),
-        );
+        files.extend(types.iter().map(|name| format!("state/{name}-{version}.json")));
         for file in files {
             let path = fixtures.join(file);
             assert!(

@@ -64,9 +64,7 @@ impl<'a> Block<'a> {
 
 fn sorted_entries(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).expect("a directory");
-    let mut paths: Vec<_> = entries
-        .map(|entry| entry.expect("an entry").path())
-        .collect();
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
     paths
 }
@@ -84,12 +82,7 @@ fn tables(code: &str) -> String {
             Some(value) if value.ends_with(['{', '[', '(']) => "see the source".to_owned(),
             Some(value) => format!("`{value}`"),
         };
-        let _ = writeln!(
-            text,
-            "| `{}` | {default} | {} |",
-            input.name,
-            input.description()
-        );
+        let _ = writeln!(text, "| `{}` | {default} | {} |", input.name, input.description());
     }
     for (index, output) in Block::all(code, "output").iter().enumerate() {
         if index == 0 {

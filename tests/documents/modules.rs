@@ -1,5 +1,5 @@
-//! The etcd modules of the Terragrunt examples accept every argument of their resources at every depth, and nothing
-//! else. These tests rely on the layout of `tofu fmt`.
+//! The etcd modules of the Terragrunt examples accept every argument of their resources at every
+//! depth, and nothing else. These tests rely on the layout of `tofu fmt`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,8 @@ use model::{Attribute, Block, Mode, Type};
 
 use crate::{resources, root};
 
-/// Module, resource, and the variable that holds its arguments. Without one, each argument is a variable.
+/// Module, resource, and the variable that holds its arguments. Without one, each argument is a
+/// variable.
 const RESOURCES: [(&str, &str, &str); 10] = [
     ("etcd-ca", "etcd_step_ca", ""),
     ("etcd-ca", "etcd_backup_schedule", "backup"),
@@ -19,16 +20,8 @@ const RESOURCES: [(&str, &str, &str); 10] = [
     ("etcd-cluster", "etcd_backup_schedule", "backup"),
     ("etcd-cluster", "etcd_backup_key", "backup_key"),
     ("etcd-cluster", "etcd_rbac", "rbac"),
-    (
-        "etcd-cluster",
-        "etcd_client_certificate",
-        "client_certificates",
-    ),
-    (
-        "etcd-cluster",
-        "etcd_signed_certificate",
-        "signed_certificates",
-    ),
+    ("etcd-cluster", "etcd_client_certificate", "client_certificates"),
+    ("etcd-cluster", "etcd_signed_certificate", "signed_certificates"),
     ("etcd-cluster", "etcd_snapshot", "snapshot"),
 ];
 
@@ -58,10 +51,8 @@ impl Module {
 
     /// The text from the first `start` to the next `end`.
     fn between(&self, start: &str, end: &str) -> &str {
-        let (_, rest) = self
-            .text
-            .split_once(start)
-            .unwrap_or_else(|| panic!("{} lacks {start}", self.name));
+        let (_, rest) =
+            self.text.split_once(start).unwrap_or_else(|| panic!("{} lacks {start}", self.name));
         rest.split(end).next().unwrap_or_default()
     }
 
@@ -224,19 +215,10 @@ fn no_variable_has_a_type_that_drops_unknown_keys() {
 #[test]
 fn the_module_for_many_clusters_passes_on_every_variable() {
     let one = Module::read("etcd-cluster");
-    let (many, wave) = (
-        Module::read("etcd-clusters"),
-        Module::read("etcd-clusters/wave"),
-    );
+    let (many, wave) = (Module::read("etcd-clusters"), Module::read("etcd-clusters/wave"));
     let is_offered = |name: &&str| *name != "name" && !one.variable(name).contains("Deprecated");
     for name in one.variables().filter(is_offered) {
-        assert!(
-            wave.text.contains(&format!("\n  {name} ")),
-            "{name} is dropped"
-        );
-        assert!(
-            many.text.contains(&format!("\"{name}\"")),
-            "{name} is refused"
-        );
+        assert!(wave.text.contains(&format!("\n  {name} ")), "{name} is dropped");
+        assert!(many.text.contains(&format!("\"{name}\"")), "{name} is refused");
     }
 }

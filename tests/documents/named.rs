@@ -7,9 +7,7 @@ use crate::root;
 /// The concatenated Rust sources below a directory.
 fn sources(path: &Path) -> String {
     match fs::read_dir(path) {
-        Ok(entries) => entries
-            .map(|entry| sources(&entry.expect("an entry").path()))
-            .collect(),
+        Ok(entries) => entries.map(|entry| sources(&entry.expect("an entry").path())).collect(),
         Err(_) if path.extension().is_some_and(|extension| extension == "rs") => {
             fs::read_to_string(path).expect("a source")
         }

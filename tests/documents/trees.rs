@@ -9,10 +9,7 @@ use crate::root;
 
 /// The modules that work below a service user's directories.
 const MODULES: [(&str, &str); 2] = [
-    (
-        "src/node/files/tree.rs",
-        "walks, gives and removes data directories",
-    ),
+    ("src/node/files/tree.rs", "walks, gives and removes data directories"),
     (
         "src/node/remove/data.rs",
         "removes data directories or sets them aside, for removals and for members that join again",
@@ -60,14 +57,9 @@ fn path_calls(code: &str) -> Vec<String> {
         let is_comment = line.trim_start().starts_with("//");
         // It takes an open file descriptor.
         let line = line.replace("fchown(", "");
-        !is_comment
-            && REFUSED
-                .iter()
-                .chain(&METHODS)
-                .any(|call| line.contains(call))
+        !is_comment && REFUSED.iter().chain(&METHODS).any(|call| line.contains(call))
     });
-    bad.map(|(index, line)| format!("line {}: {}", index + 1, line.trim()))
-        .collect()
+    bad.map(|(index, line)| format!("line {}: {}", index + 1, line.trim())).collect()
 }
 
 #[test]

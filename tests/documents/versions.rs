@@ -1,4 +1,5 @@
-//! The examples set the version of every cluster, and what a newcomer copies first sets the latest one.
+//! The examples set the version of every cluster, and what a newcomer copies first sets the latest
+//! one.
 
 use std::{fs, path::Path};
 
@@ -16,9 +17,7 @@ fn versions(path: &Path) -> Vec<Option<String>> {
     let clusters = text.split("resource \"etcd_cluster\"").skip(1);
     let version = |cluster: &str| {
         let mut lines = cluster.lines().take_while(|line| *line != "}");
-        let (_, value) = lines
-            .find(|line| line.starts_with("  version "))?
-            .split_once(" = ")?;
+        let (_, value) = lines.find(|line| line.starts_with("  version "))?.split_once(" = ")?;
         Some(value.trim_matches('"').to_owned())
     };
     clusters.map(version).collect()

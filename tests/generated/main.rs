@@ -9,19 +9,13 @@ use std::path::{Path, PathBuf};
 use tonic_prost_build::{Builder, configure};
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
-        .expect("tests lies in the workspace")
-        .to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests lies in the workspace").to_owned()
 }
 
 fn check(builder: Builder, protos: &[&str], files: &[(&str, &str)]) {
     let root = root();
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let protos: Vec<_> = protos
-        .iter()
-        .map(|proto| root.join("proto").join(proto))
-        .collect();
+    let protos: Vec<_> = protos.iter().map(|proto| root.join("proto").join(proto)).collect();
     let descriptors =
         protox::compile(protos, [root.join("proto")]).expect("the definitions are valid");
     builder
@@ -55,11 +49,7 @@ fn compare(generated: &str, committed: &str) {
 fn the_plugin_protocol_is_fresh() {
     check(
         configure(),
-        &[
-            "tfplugin5.proto",
-            "go-plugin/plugin.proto",
-            "go-plugin/health.proto",
-        ],
+        &["tfplugin5.proto", "go-plugin/plugin.proto", "go-plugin/health.proto"],
         &[
             ("tfplugin5", "src/core/plugin/gen/tfplugin5.rs"),
             ("plugin", "src/core/plugin/gen/plugin.rs"),
@@ -86,9 +76,6 @@ fn the_helper_interface_is_fresh_on_both_ends() {
     compare(&texts, "src/core/host/gen/texts.rs");
     let end = configure().extern_path(".etcd_node.v1", "::messages");
     let client = end.clone().build_server(false);
-    part(
-        client.codec_path("crate::codec::AnswerCodec"),
-        "src/core/host/gen/node.rs",
-    );
+    part(client.codec_path("crate::codec::AnswerCodec"), "src/core/host/gen/node.rs");
     part(end.build_client(false), "src/node/gen/node.rs");
 }

@@ -63,9 +63,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
         }
         // The derive attribute precedes the type, on one line or several.
         is_message |= words.contains("::prost::Message") || words.contains("::prost::Oneof");
-        let name = ["pub struct ", "pub enum "]
-            .iter()
-            .find_map(|start| words.strip_prefix(start));
+        let name = ["pub struct ", "pub enum "].iter().find_map(|start| words.strip_prefix(start));
         if let Some(name) = name
             && std::mem::take(&mut is_message)
         {
@@ -92,12 +90,7 @@ pub(crate) fn code(messages: &str) -> String {
     };
     let is_answer = |name: &str| name.ends_with("Response") || name.ends_with("Event");
     let mut reached: BTreeSet<&str> = BTreeSet::from(["Failure"]);
-    reached.extend(
-        types
-            .iter()
-            .map(|found| found.name)
-            .filter(|name| is_answer(name)),
-    );
+    reached.extend(types.iter().map(|found| found.name).filter(|name| is_answer(name)));
     loop {
         let more: Vec<&str> = types
             .iter()
@@ -121,10 +114,8 @@ pub(crate) fn code(messages: &str) -> String {
         if found.is_choice {
             code.push_str("        match self {\n");
             for member in &found.members {
-                let _ = writeln!(
-                    code,
-                    "            Self::{member}(value) => value.make_printable(),"
-                );
+                let _ =
+                    writeln!(code, "            Self::{member}(value) => value.make_printable(),");
             }
             code.push_str("        }\n");
         }

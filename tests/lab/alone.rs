@@ -22,10 +22,7 @@ pub fn is_alone(test: &str) -> bool {
         .output()
         .expect("a test can be started again");
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.success() && printed.contains(" 1 passed"),
-        "{test} alone: {printed}"
-    );
+    assert!(output.status.success() && printed.contains(" 1 passed"), "{test} alone: {printed}");
     false
 }
 
@@ -34,8 +31,6 @@ pub fn peak_memory() -> u64 {
     let status = fs::read_to_string("/proc/self/status").expect("Linux has it");
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kilobytes = line.and_then(|line| line.split_whitespace().next());
-    let kilobytes: u64 = kilobytes
-        .and_then(|kilobytes| kilobytes.parse().ok())
-        .expect("a number");
+    let kilobytes: u64 = kilobytes.and_then(|kilobytes| kilobytes.parse().ok()).expect("a number");
     kilobytes * 1024
 }

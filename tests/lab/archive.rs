@@ -88,8 +88,8 @@ pub(crate) fn ensure_these(home: &Home, programs: &[Program]) -> Result<PathBuf,
     Ok(home.archives())
 }
 
-/// Adds what a member with the default version needs on a host of `architecture`, and returns the archives' directory.
-/// The CA cannot run on such a host.
+/// Adds what a member with the default version needs on a host of `architecture`, and returns the
+/// archives' directory. The CA cannot run on such a host.
 pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<PathBuf, Error> {
     for mut program in defaults()? {
         if program.name != "step-ca" {
@@ -121,10 +121,7 @@ pub(crate) fn quickstart() -> Result<Vec<Program>, program::Error> {
 
 fn create(home: &Home, program: &Program) -> Result<(), Error> {
     let binaries = program.ensure(home)?;
-    let release = home
-        .archives()
-        .join(&program.name)
-        .join(format!("v{}", program.version));
+    let release = home.archives().join(&program.name).join(format!("v{}", program.version));
     let source_file = format!("{LAYOUT} {}\n", program.directory(home)?.display());
     let marker = release.join(match program.architecture {
         Architecture::NATIVE => SOURCE_FILE.to_owned(),
@@ -151,10 +148,7 @@ fn create(home: &Home, program: &Program) -> Result<(), Error> {
         }),
         None => pack(&layout, &binaries, &archive),
     };
-    let hash = hash.map_err(|source| Error::Write {
-        path: archive,
-        source,
-    })?;
+    let hash = hash.map_err(|source| Error::Write { path: archive, source })?;
     // The release also holds the archives of other architectures.
     let listed = fs::read_to_string(release.join(layout.checksums)).unwrap_or_default();
     let path = unfinished.join(layout.checksums);
@@ -166,10 +160,7 @@ fn create(home: &Home, program: &Program) -> Result<(), Error> {
         fs::rename(unfinished.join(file), &path).map_err(|source| Error::Write { path, source })?;
     }
     list(home)?;
-    fs::write(&marker, &source_file).map_err(|source| Error::Write {
-        path: marker.clone(),
-        source,
-    })
+    fs::write(&marker, &source_file).map_err(|source| Error::Write { path: marker.clone(), source })
 }
 
 /// A checksum file in which `archive` has `hash`.
@@ -197,10 +188,7 @@ fn list(home: &Home) -> Result<(), Error> {
         fs::write(&unfinished, sums)?;
         fs::rename(&unfinished, archives.join(SHA256SUMS))
     };
-    list().map_err(|source| Error::Write {
-        path: archives.join(SHA256SUMS),
-        source,
-    })
+    list().map_err(|source| Error::Write { path: archives.join(SHA256SUMS), source })
 }
 
 fn layout(program: &Program) -> Layout {
@@ -245,20 +233,12 @@ pub(crate) fn architecture() -> &'static str {
 
 /// Writes the archive and returns its SHA-256 in hex.
 fn pack(layout: &Layout, binaries: &Path, archive: &Path) -> io::Result<String> {
-    let hashing = Hashing {
-        file: File::create(archive)?,
-        hash: Sha256::new(),
-    };
+    let hashing = Hashing { file: File::create(archive)?, hash: Sha256::new() };
     let mut tar = tar::Builder::new(GzEncoder::new(hashing, Compression::default()));
     for (path, name) in &layout.binaries {
         append(&mut tar, path, 0o755, &fs::read(binaries.join(name))?)?;
     }
-    append(
-        &mut tar,
-        &layout.readme,
-        0o644,
-        b"Built from the pinned sources of the lab.\n",
-    )?;
+    append(&mut tar, &layout.readme, 0o644, b"Built from the pinned sources of the lab.\n")?;
     let mut hashing = tar.into_inner()?.finish()?;
     hashing.flush()?;
     Ok(hex::encode(hashing.hash.finalize()))
@@ -272,12 +252,7 @@ pub(crate) fn append(
 ) -> io::Result<()> {
     let mut header = tar::Header::new_gnu();
     header.set_mode(mode);
-    header.set_size(
-        content
-            .len()
-            .try_into()
-            .expect("a file in memory is shorter than 2^64"),
-    );
+    header.set_size(content.len().try_into().expect("a file in memory is shorter than 2^64"));
     header.set_mtime(0);
     tar.append_data(&mut header, path, content)
 }
@@ -302,10 +277,9 @@ impl Write for Hashing {
 
 fn remove(directory: &Path) -> Result<(), Error> {
     match fs::remove_dir_all(directory) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::Write {
-            path: directory.to_owned(),
-            source,
-        }),
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            Err(Error::Write { path: directory.to_owned(), source })
+        }
         _ => Ok(()),
     }
 }
@@ -330,9 +304,7 @@ mod tests {
             std::env::temp_dir().join(format!("etcd-lab-archive-{}", std::process::id()));
         fs::create_dir_all(&directory).expect("a directory for the test");
         fs::write(directory.join("step-ca"), "binary").expect("a binary");
-        let program = Program::named("step-ca")
-            .expect("the lab has step-ca")
-            .remove(0);
+        let program = Program::named("step-ca").expect("the lab has step-ca").remove(0);
         let layout = layout(&program);
         let hashes = ["one", "two"]
             .map(|name| pack(&layout, &directory, &directory.join(name)).expect("it is packed"));

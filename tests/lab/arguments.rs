@@ -11,11 +11,7 @@ use lab::{Access, HostSpec, Release};
 
 /// Runs local hosts and upstream binaries for tests, the demo and benchmarks.
 #[derive(Debug, Parser)]
-#[command(
-    name = "cargo lab",
-    bin_name = "cargo lab",
-    disable_help_subcommand = true
-)]
+#[command(name = "cargo lab", bin_name = "cargo lab", disable_help_subcommand = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) action: Action,
@@ -24,7 +20,8 @@ pub(crate) struct Arguments {
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Soak {
-    /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names. Tests that are named run even if they have passed.
+    /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names.
+    /// Tests that are named run even if they have passed.
     pub(crate) names: Vec<String>,
     /// Run only this part of the tests, such as 2/4.
     #[arg(long, value_name = "I/N")]
@@ -42,7 +39,13 @@ pub(crate) struct Soak {
     #[arg(long, conflicts_with_all = ["names", "shard", "budget", "quick"])]
     pub(crate) report: bool,
     /// Record why a test failed before it passed unchanged.
-    #[arg(long, num_args = 2, value_names = ["TEST", "CAUSE"], value_parser = NonEmptyStringValueParser::new(), exclusive = true)]
+    #[arg(
+        long,
+        num_args = 2,
+        value_names = ["TEST", "CAUSE"],
+        value_parser = NonEmptyStringValueParser::new(),
+        exclusive = true
+    )]
     pub(crate) diagnose: Vec<String>,
     /// Write the duration and the needs of each test that passes to tests/tiers.tsv.
     #[arg(long, requires = "quick")]
@@ -51,7 +54,8 @@ pub(crate) struct Soak {
 
 #[derive(Debug, Args)]
 pub(crate) struct Test {
-    /// Stages (format, build, lint, tests, real), or parts of test names such as `acceptance::drift`, which select from both tiers. A single test shows its output.
+    /// Stages (format, build, lint, tests, real), or parts of test names such as
+    /// `acceptance::drift`, which select from both tiers. A single test shows its output.
     pub(crate) names: Vec<String>,
     /// Also run the full tier.
     #[arg(long)]
@@ -59,7 +63,8 @@ pub(crate) struct Test {
     /// Run only the tests of the full tier.
     #[arg(long, conflicts_with = "full")]
     pub(crate) rest: bool,
-    /// Run the tests of changed areas first, and start nothing after this many minutes, which include the builds.
+    /// Run the tests of changed areas first, and start nothing after this many minutes, which
+    /// include the builds.
     #[arg(long, value_name = "MINUTES")]
     pub(crate) budget: Option<u32>,
     /// Write the duration and the needs of each test that passes to tests/tiers.tsv.
@@ -93,7 +98,8 @@ pub(crate) enum Action {
         #[arg(long)]
         destroy: bool,
     },
-    /// Benchmarks the provider against this machine's baseline, and prints the figures for docs/performance.md.
+    /// Benchmarks the provider against this machine's baseline, and prints the figures for
+    /// docs/performance.md.
     Bench {
         /// Number of runs of each benchmark.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
@@ -107,14 +113,17 @@ pub(crate) enum Action {
     },
     /// Builds and installs the provider, and prints its paths as JSON.
     Provider,
-    /// Builds the provider, with the helper for this machine's architecture, and installs it for this user's CLIs.
+    /// Builds the provider, with the helper for this machine's architecture, and installs it for
+    /// this user's CLIs.
     Install,
-    /// Runs a step of a release; see docs/releasing.md. Without a step, writes an unsigned zip for this machine to target/dist.
+    /// Runs a step of a release; see docs/releasing.md. Without a step, writes an unsigned zip for
+    /// this machine to target/dist.
     Release {
         #[command(subcommand)]
         step: Option<ReleaseStep>,
     },
-    /// Runs the linters and the first tier of tests. Without root, it runs those that need no hosts.
+    /// Runs the linters and the first tier of tests. Without root, it runs those that need no
+    /// hosts.
     Test(Test),
     /// Runs the long tests that `test` skips, except those whose pass still holds.
     Soak(Soak),
@@ -130,7 +139,8 @@ pub(crate) enum Action {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Runs Terragrunt with OpenTofu and all providers of the examples installed, in the current directory.
+    /// Runs Terragrunt with OpenTofu and all providers of the examples installed, in the current
+    /// directory.
     Terragrunt {
         /// Arguments to pass to the command.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -228,10 +238,7 @@ pub(crate) struct Target {
 }
 
 #[derive(Debug, Args)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is a flag of the command line"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct Up {
     /// Name of the lab.
     #[arg(long, default_value = DEFAULT_LAB)]
@@ -291,9 +298,15 @@ pub(crate) enum ReleaseStep {
     /// Packs target/parts into the zips, manifest, checksums and signature in target/dist.
     Pack {
         /// The GPG key that signs the checksums. Both registries require the signature.
-        #[arg(long, value_name = "KEY", required_unless_present = "unsigned", value_parser = NonEmptyStringValueParser::new())]
+        #[arg(
+            long,
+            value_name = "KEY",
+            required_unless_present = "unsigned",
+            value_parser = NonEmptyStringValueParser::new()
+        )]
         sign: Option<String>,
-        /// Pack an unsigned test build, only for the platforms that were built. It cannot be published.
+        /// Pack an unsigned test build, only for the platforms that were built. It cannot be
+        /// published.
         #[arg(long, conflicts_with = "sign")]
         unsigned: bool,
     },
@@ -355,9 +368,7 @@ fn size(text: &str) -> Result<u64, String> {
     let number: u64 = digits
         .parse()
         .map_err(|_| "expected a number with an optional suffix K, M or G".to_owned())?;
-    number
-        .checked_mul(factor)
-        .ok_or_else(|| "the size is too large".to_owned())
+    number.checked_mul(factor).ok_or_else(|| "the size is too large".to_owned())
 }
 
 #[cfg(test)]

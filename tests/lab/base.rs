@@ -43,7 +43,8 @@ const MASKED: [&str; 10] = [
     "systemd-networkd-wait-online.service",
     "systemd-random-seed.service",
 ];
-/// Generators for hardware and boot options that a container lacks. systemd would run each of them at every reload.
+/// Generators for hardware and boot options that a container lacks. systemd would run each of them
+/// at every reload.
 const MASKED_GENERATORS: [&str; 11] = [
     "bless-boot",
     "cryptsetup",
@@ -70,27 +71,13 @@ pub enum Error {
     )]
     FindMirror { source: command::Error },
     #[error("debootstrap {release}")]
-    Debootstrap {
-        release: Release,
-        source: command::Error,
-    },
+    Debootstrap { release: Release, source: command::Error },
     #[error("failed to install {packages} over the base of {release}")]
-    Packages {
-        release: Release,
-        packages: String,
-        source: command::Error,
-    },
+    Packages { release: Release, packages: String, source: command::Error },
     #[error("failed to mount or unmount the layers of {release}")]
-    Mount {
-        release: Release,
-        source: command::Error,
-    },
+    Mount { release: Release, source: command::Error },
     #[error("failed to prepare the base of {release}: {step}")]
-    Prepare {
-        release: Release,
-        step: String,
-        source: io::Error,
-    },
+    Prepare { release: Release, step: String, source: io::Error },
 }
 
 /// A Debian release for hosts.
@@ -132,9 +119,7 @@ impl FromStr for Release {
         Self::ALL
             .into_iter()
             .find(|release| release.name() == name)
-            .ok_or_else(|| Error::UnknownRelease {
-                name: name.to_owned(),
-            })
+            .ok_or_else(|| Error::UnknownRelease { name: name.to_owned() })
     }
 }
 
@@ -179,9 +164,7 @@ pub(crate) fn with_packages(
 
 fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
     let mirror = mirror()?;
-    progress::log(&format!(
-        "creating a Debian {release} root (once, about a minute)"
-    ));
+    progress::log(&format!("creating a Debian {release} root (once, about a minute)"));
     let unfinished = root.with_extension("unfinished");
     clear(release, &unfinished)?;
     let mut debootstrap = command(&["debootstrap", "--variant=minbase"]);
@@ -202,9 +185,7 @@ fn prepare_layer(
     prepared: &Path,
 ) -> Result<(), Error> {
     let unfinished = home.bases().join(format!("{release}-host.unfinished"));
-    layer(release, &unfinished, &[plain], prepared, |root| {
-        prepare(release, root)
-    })
+    layer(release, &unfinished, &[plain], prepared, |root| prepare(release, root))
 }
 
 /// Creates a layer from the changes that `work` makes over the layers `below`, uppermost first. The
@@ -225,26 +206,15 @@ pub(crate) fn layer(
     for part in ["upper", "work", "root"] {
         home::make_directory(&unfinished.join(part))?;
     }
-    let below: Vec<String> = below
-        .iter()
-        .map(|layer| layer.display().to_string())
-        .collect();
+    let below: Vec<String> = below.iter().map(|layer| layer.display().to_string()).collect();
     let options = format!(
         "lowerdir={},upperdir={},workdir={}",
         below.join(":"),
         unfinished.join("upper").display(),
         unfinished.join("work").display()
     );
-    run(&[
-        "mount",
-        "-t",
-        "overlay",
-        "etcd-lab",
-        "-o",
-        &options,
-        &root.display().to_string(),
-    ])
-    .map_err(|source| Error::Mount { release, source })?;
+    run(&["mount", "-t", "overlay", "etcd-lab", "-o", &options, &root.display().to_string()])
+        .map_err(|source| Error::Mount { release, source })?;
     let result = work(&root);
     unmount(release, &root)?;
     result?;
@@ -261,11 +231,9 @@ fn unmount(release: Release, root: &Path) -> Result<(), Error> {
 /// Removes the leftovers of a failed run. The caller holds the release's lock.
 fn clear(release: Release, path: &Path) -> Result<(), Error> {
     match fs::remove_dir_all(path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::Prepare {
-            release,
-            step: format!("remove {}", path.display()),
-            source,
-        }),
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            Err(Error::Prepare { release, step: format!("remove {}", path.display()), source })
+        }
         _ => Ok(()),
     }
 }
@@ -287,8 +255,8 @@ fn recipe() -> String {
     hex::encode(hash.finalize())[..8].to_owned()
 }
 
-/// The configured mirror, or else the Debian mirror of this machine's apt. Without either, as on Ubuntu, debootstrap uses
-/// its default.
+/// The configured mirror, or else the Debian mirror of this machine's apt. Without either, as on
+/// Ubuntu, debootstrap uses its default.
 fn mirror() -> Result<Option<String>, Error> {
     let configured = std::env::var(MIRROR_VARIABLE).unwrap_or_default();
     if !configured.is_empty() {
@@ -319,11 +287,7 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
         let file = root.join(path);
         fs::create_dir_all(file.parent().expect("a file in the root has a directory"))
             .and_then(|()| fs::write(&file, text))
-            .map_err(|source| Error::Prepare {
-                release,
-                step: format!("write {path}"),
-                source,
-            })
+            .map_err(|source| Error::Prepare { release, step: format!("write {path}"), source })
     };
     let remove = |path: &Path| {
         fs::remove_file(path).map_err(|source| Error::Prepare {
@@ -340,18 +304,10 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
                 _ => Ok(()),
             })
             .and_then(|()| std::os::unix::fs::symlink(target, &file))
-            .map_err(|source| Error::Prepare {
-                release,
-                step: format!("link {path}"),
-                source,
-            })
+            .map_err(|source| Error::Prepare { release, step: format!("link {path}"), source })
     };
     for entry in fs::read_dir(root.join("etc/ssh"))
-        .map_err(|source| Error::Prepare {
-            release,
-            step: "list etc/ssh".to_owned(),
-            source,
-        })?
+        .map_err(|source| Error::Prepare { release, step: "list etc/ssh".to_owned(), source })?
         .flatten()
     {
         if entry.file_name().to_string_lossy().starts_with("ssh_host_") {
@@ -379,11 +335,7 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
     let sudoers = "etc/sudoers.d/lab-environment";
     write(sudoers, &format!("Defaults env_keep += \"{name}\"\n"))?;
     fs::set_permissions(root.join(sudoers), fs::Permissions::from_mode(0o440)).map_err(
-        |source| Error::Prepare {
-            release,
-            step: format!("set the mode of {sudoers}"),
-            source,
-        },
+        |source| Error::Prepare { release, step: format!("set the mode of {sudoers}"), source },
     )?;
     link(
         "/lib/systemd/system/systemd-networkd.service",
@@ -397,21 +349,14 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
         link("/dev/null", &format!("etc/systemd/system/{unit}"))?;
     }
     for name in MASKED_GENERATORS {
-        link(
-            "/dev/null",
-            &format!("etc/systemd/system-generators/systemd-{name}-generator"),
-        )?;
+        link("/dev/null", &format!("etc/systemd/system-generators/systemd-{name}-generator"))?;
     }
     // Hundreds of megabytes that no host uses.
     for directory in ["var/cache/apt/archives", "var/lib/apt/lists"] {
         let path = root.join(directory);
-        fs::remove_dir_all(&path)
-            .and_then(|()| fs::create_dir_all(path.join("partial")))
-            .map_err(|source| Error::Prepare {
-                release,
-                step: format!("empty {directory}"),
-                source,
-            })?;
+        fs::remove_dir_all(&path).and_then(|()| fs::create_dir_all(path.join("partial"))).map_err(
+            |source| Error::Prepare { release, step: format!("empty {directory}"), source },
+        )?;
     }
     Ok(())
 }

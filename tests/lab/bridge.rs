@@ -24,13 +24,11 @@ const FIRST_AFTER_LOOPBACK: u8 = 211;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to create bridge {bridge}")]
-    Make {
-        bridge: String,
-        source: command::Error,
-    },
+    Make { bridge: String, source: command::Error },
     /// All numbers are taken.
     #[error(
-        "no free network: all bridges etcdlab1 to etcdlab250 exist or their addresses are routed elsewhere"
+        "no free network: all bridges etcdlab1 to etcdlab250 exist or their addresses are routed \
+         elsewhere"
     )]
     NoneFree,
     /// The bridge exists, but does not belong to the lab.
@@ -38,16 +36,10 @@ pub enum Error {
     NotOurs { bridge: String },
     /// The bridge could not be removed.
     #[error("failed to remove bridge {bridge}")]
-    Remove {
-        bridge: String,
-        source: command::Error,
-    },
+    Remove { bridge: String, source: command::Error },
     /// A host's port could not be set.
     #[error("failed to set bridge port {port}")]
-    SetPort {
-        port: String,
-        source: command::Error,
-    },
+    SetPort { port: String, source: command::Error },
 }
 
 /// A host's address family. Each host has exactly one, so that no test passes by accident over the
@@ -69,11 +61,8 @@ pub struct Network(u8);
 impl Network {
     /// Claims a free number by creating its bridge, marked with `owner`.
     pub(crate) fn claim(owner: &str, sorts_after_loopback: bool) -> Result<Self, Error> {
-        let numbers = if sorts_after_loopback {
-            FIRST_AFTER_LOOPBACK..251
-        } else {
-            1..FIRST_AFTER_LOOPBACK
-        };
+        let numbers =
+            if sorts_after_loopback { FIRST_AFTER_LOOPBACK..251 } else { 1..FIRST_AFTER_LOOPBACK };
         for network in numbers.map(Self) {
             if network.exists() || network.is_routed() {
                 continue;
@@ -96,37 +85,18 @@ impl Network {
         if !self.exists() {
             return self.create(owner);
         }
-        if self.is_marked(owner) {
-            Ok(())
-        } else {
-            Err(Error::NotOurs {
-                bridge: self.bridge(),
-            })
-        }
+        if self.is_marked(owner) { Ok(()) } else { Err(Error::NotOurs { bridge: self.bridge() }) }
     }
 
     /// All networks that are marked with `owner`.
     pub(crate) fn all_claimed_by(owner: &str) -> Vec<Self> {
-        (1..=250)
-            .map(Self)
-            .filter(|network| network.is_marked(owner))
-            .collect()
+        (1..=250).map(Self).filter(|network| network.is_marked(owner)).collect()
     }
 
     fn create(self, owner: &str) -> Result<(), Error> {
         let bridge = self.bridge();
-        run(&[
-            "ip",
-            "link",
-            "add",
-            "name",
-            &bridge,
-            "address",
-            &mark(owner),
-            "type",
-            "bridge",
-        ])
-        .map_err(|source| Error::Make { bridge, source })?;
+        run(&["ip", "link", "add", "name", &bridge, "address", &mark(owner), "type", "bridge"])
+            .map_err(|source| Error::Make { bridge, source })?;
         self.configure()
     }
 
@@ -135,7 +105,8 @@ impl Network {
         format!("etcdlab{}", self.0)
     }
 
-    /// Name of a host's machine; short, because the kernel limits the name of its network device to 15 characters.
+    /// Name of a host's machine; short, because the kernel limits the name of its network device to
+    /// 15 characters.
     pub(crate) fn machine(self, host: u8) -> String {
         format!("lab{}-{host}", self.0)
     }
@@ -205,37 +176,27 @@ impl Network {
     }
 
     fn is_marked(self, owner: &str) -> bool {
-        let file = Path::new("/sys/class/net")
-            .join(self.bridge())
-            .join("address");
+        let file = Path::new("/sys/class/net").join(self.bridge()).join("address");
         std::fs::read_to_string(file).is_ok_and(|address| address.trim() == mark(owner))
     }
 
-    /// Whether this machine reaches the number's addresses by something else than its default route.
+    /// Whether this machine reaches the number's addresses by something else than its default
+    /// route.
     fn is_routed(self) -> bool {
-        [("-4", Family::V4), ("-6", Family::V6)]
-            .into_iter()
-            .any(|(flag, family)| {
-                let address = self.gateway(family).to_string();
-                run(&["ip", flag, "route", "show", "match", &address])
-                    .is_ok_and(|routes| routes.lines().any(|route| !route.starts_with("default")))
-            })
+        [("-4", Family::V4), ("-6", Family::V6)].into_iter().any(|(flag, family)| {
+            let address = self.gateway(family).to_string();
+            run(&["ip", flag, "route", "show", "match", &address])
+                .is_ok_and(|routes| routes.lines().any(|route| !route.starts_with("default")))
+        })
     }
 
     fn configure(self) -> Result<(), Error> {
         let bridge = self.bridge();
-        let v4 = format!(
-            "{}/{}",
-            self.gateway(Family::V4),
-            Self::prefix_length(Family::V4)
-        );
-        let v6 = format!(
-            "{}/{}",
-            self.gateway(Family::V6),
-            Self::prefix_length(Family::V6)
-        );
+        let v4 = format!("{}/{}", self.gateway(Family::V4), Self::prefix_length(Family::V4));
+        let v6 = format!("{}/{}", self.gateway(Family::V6), Self::prefix_length(Family::V6));
         let steps: [&[&str]; 4] = [
-            // No spanning tree and no snooping: a port forwards from the first frame, and neighbour discovery gets through.
+            // No spanning tree and no snooping: a port forwards from the first frame, and neighbour
+            // discovery gets through.
             &[
                 "ip",
                 "link",
@@ -256,10 +217,7 @@ impl Network {
             &["ip", "link", "set", "dev", &bridge, "up"],
         ];
         for step in steps {
-            run(step).map_err(|source| Error::Make {
-                bridge: bridge.clone(),
-                source,
-            })?;
+            run(step).map_err(|source| Error::Make { bridge: bridge.clone(), source })?;
         }
         Ok(())
     }

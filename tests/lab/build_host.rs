@@ -49,11 +49,7 @@ pub fn spec(release: Release) -> HostSpec {
 pub fn prepare(host: &Host, image_mib: u32) -> Result<(), Error> {
     write(host, "/etc/containers/containers.conf", CONTAINERS)?;
     write(host, "/etc/containers/storage.conf", STORAGE)?;
-    write(
-        host,
-        &format!("{GATE}/oci-layout"),
-        "{\"imageLayoutVersion\": \"1.0.0\"}",
-    )?;
+    write(host, &format!("{GATE}/oci-layout"), "{\"imageLayoutVersion\": \"1.0.0\"}")?;
     write(host, "/root/stand-in/imager", STAND_IN)?;
     let make = format!(
         "cd /root/stand-in
@@ -61,8 +57,8 @@ pub fn prepare(host: &Host, image_mib: u32) -> Result<(), Error> {
         mkdir bin out
         cp /bin/busybox bin/
         for name in {APPLETS}; do ln -s busybox bin/$name; done
-        tar -c . | podman import --quiet --change 'ENTRYPOINT [\"/imager\"]' --change 'ENV PATH=/bin' \
-            --change 'ENV MIB={image_mib}' - {IMAGE}
+        tar -c . | podman import --quiet --change 'ENTRYPOINT [\"/imager\"]' --change 'ENV \
+         PATH=/bin' --change 'ENV MIB={image_mib}' - {IMAGE}
         rm -r /root/stand-in"
     );
     host.root_text(&["sh", "-ceu", &make])?;
@@ -94,8 +90,8 @@ pub fn containers(host: &Host) -> Result<Vec<String>, Error> {
 
 /// Names of all containers in the engine's event log.
 pub fn containers_so_far(host: &Host) -> Result<Vec<String>, Error> {
-    let argv = "podman events --stream=false --since 24h --filter event=create --filter type=container \
-                --format '{{.Name}}'";
+    let argv = "podman events --stream=false --since 24h --filter event=create --filter \
+                type=container --format '{{.Name}}'";
     lines(host, &["sh", "-c", argv])
 }
 

@@ -34,10 +34,7 @@ pub(crate) fn create(name: &str) -> Result<Vec<PathBuf>, Error> {
     }
     let groups = directories(name);
     for path in &groups {
-        fs::create_dir_all(path).map_err(|source| Error::Make {
-            path: path.clone(),
-            source,
-        })?;
+        fs::create_dir_all(path).map_err(|source| Error::Make { path: path.clone(), source })?;
     }
     Ok(groups)
 }
@@ -57,19 +54,13 @@ fn directories(name: &str) -> Vec<PathBuf> {
     } else {
         vec![mount.join("systemd"), mount.join("unified")]
     };
-    trees
-        .into_iter()
-        .filter(|tree| tree.is_dir())
-        .map(|tree| tree.join(OURS).join(name))
-        .collect()
+    trees.into_iter().filter(|tree| tree.is_dir()).map(|tree| tree.join(OURS).join(name)).collect()
 }
 
-/// Control groups are removed from the leaves up: their files cannot be removed, only whole directories.
+/// Control groups are removed from the leaves up: their files cannot be removed, only whole
+/// directories.
 fn remove_tree(path: &Path) -> Result<(), Error> {
-    let failed = |source| Error::Remove {
-        path: path.to_owned(),
-        source,
-    };
+    let failed = |source| Error::Remove { path: path.to_owned(), source };
     let entries = match fs::read_dir(path) {
         Ok(entries) => entries,
         Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(()),

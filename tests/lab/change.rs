@@ -1,4 +1,5 @@
-//! Which tests a change to the repository concerns. This orders the tests in CI, and decides which verdicts still hold.
+//! Which tests a change to the repository concerns. This orders the tests in CI, and decides which
+//! verdicts still hold.
 //!
 //! CONTRIBUTING.md states the rule as a table.
 
@@ -49,7 +50,8 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    /// Reads the output of a Git command with `--numstat`. `None` if it fails. `tests` names every test.
+    /// Reads the output of a Git command with `--numstat`. `None` if it fails. `tests` names every
+    /// test.
     pub(crate) fn from_git(arguments: &[&str], tests: &[&str]) -> Option<Self> {
         let numstat = repository::git(&[arguments, &["--numstat", "--no-renames"]].concat())?;
         let readers = |name: &str| {
@@ -65,9 +67,7 @@ impl Change {
             let [added, removed, path] = line.split('\t').collect::<Vec<_>>()[..] else {
                 continue;
             };
-            let lines = [added, removed]
-                .into_iter()
-                .filter_map(|count| count.parse::<u64>().ok());
+            let lines = [added, removed].into_iter().filter_map(|count| count.parse::<u64>().ok());
             change.files.push((path.to_owned(), lines.sum()));
             let sources = match path.split('/').collect::<Vec<_>>()[..] {
                 ["terragrunt-examples", ..] => "tests/terragrunt/main.rs".to_owned(),
@@ -82,9 +82,7 @@ impl Change {
                 }
                 _ => path.to_owned(),
             };
-            change
-                .modules
-                .extend(sources.lines().filter_map(|source| module(source, tests)));
+            change.modules.extend(sources.lines().filter_map(|source| module(source, tests)));
         }
         change
     }
@@ -127,7 +125,8 @@ impl Change {
     }
 }
 
-/// The nearest module of a file below `tests` that has tests. The helpers of a module thereby belong to all its tests.
+/// The nearest module of a file below `tests` that has tests. The helpers of a module thereby
+/// belong to all its tests.
 fn module(path: &str, tests: &[&str]) -> Option<String> {
     let path = path.strip_prefix("tests/")?;
     let parts: Vec<&str> = path.split('.').next()?.split('/').collect();
@@ -135,9 +134,7 @@ fn module(path: &str, tests: &[&str]) -> Option<String> {
         let module = parts[..length].join("::") + "::";
         // The suite of `tests/lab/hosts` is `lab/hosts`.
         let modules = [module.replacen("::", "/", usize::from(length > 1)), module];
-        modules
-            .into_iter()
-            .find(|module| tests.iter().any(|test| test.starts_with(module)))
+        modules.into_iter().find(|module| tests.iter().any(|test| test.starts_with(module)))
     })
 }
 
@@ -156,50 +153,26 @@ mod tests {
 
     #[test]
     fn the_integration_tests_of_a_crate_belong_to_its_suites() {
-        let change = Change::parse("1\t1\tsrc/node/tests/real/deltas/mod.rs", &TESTS, &|_| {
-            String::new()
-        });
+        let change =
+            Change::parse("1\t1\tsrc/node/tests/real/deltas/mod.rs", &TESTS, &|_| String::new());
         assert_eq!(change.concern("node/real::deltas::soak::a"), Test);
     }
 
     #[test]
     fn a_change_concerns_the_tests_of_its_area() {
         let readers = |name: &str| {
-            if name == "ssh.md" {
-                "tests/acceptance/soak/guides.rs\n"
-            } else {
-                ""
-            }
-            .to_owned()
+            if name == "ssh.md" { "tests/acceptance/soak/guides.rs\n" } else { "" }.to_owned()
         };
         for (files, expected) in [
             ("9 9 CHANGELOG.md,900 0 docs/performance.md", [None; 5]),
             ("1 1 docs/guides/ssh.md", [None, Test, None, None, None]),
-            (
-                "1 1 terragrunt-examples/live/root.hcl",
-                [None, None, None, Test, None],
-            ),
-            (
-                "1 1 tests/acceptance/backups.rs",
-                [Test, None, None, None, None],
-            ),
-            (
-                "1 1 tests/acceptance/backups/keys.sh",
-                [Test, None, None, None, None],
-            ),
+            ("1 1 terragrunt-examples/live/root.hcl", [None, None, None, Test, None]),
+            ("1 1 tests/acceptance/backups.rs", [Test, None, None, None, None]),
+            ("1 1 tests/acceptance/backups/keys.sh", [Test, None, None, None, None]),
             ("1 1 tests/talos/scene.rs", [None, None, Test, None, None]),
-            (
-                "1 1 tests/lab/hosts/main.rs",
-                [Harness, Harness, Harness, Harness, Test],
-            ),
-            (
-                "1 1 src/talos/planner/plan.rs",
-                [None, None, Product, Product, None],
-            ),
-            (
-                "50 50 src/etcd/planner/lib.rs",
-                [SmallFix, SmallFix, None, SmallFix, SmallFix],
-            ),
+            ("1 1 tests/lab/hosts/main.rs", [Harness, Harness, Harness, Harness, Test]),
+            ("1 1 src/talos/planner/plan.rs", [None, None, Product, Product, None]),
+            ("50 50 src/etcd/planner/lib.rs", [SmallFix, SmallFix, None, SmallFix, SmallFix]),
             (
                 "50 50 src/etcd/a.rs,1 0 src/node/b.rs",
                 [Product, Product, SmallFix, Product, Product],
@@ -207,11 +180,8 @@ mod tests {
             ("1 0 src/core/formats/backup.rs", [Product; 5]),
             ("1 0 Cargo.lock", [Product; 5]),
         ] {
-            let change = Change::parse(
-                &files.replace(' ', "\t").replace(',', "\n"),
-                &TESTS,
-                &readers,
-            );
+            let change =
+                Change::parse(&files.replace(' ', "\t").replace(',', "\n"), &TESTS, &readers);
             assert_eq!(TESTS.map(|test| change.concern(test)), expected, "{files}");
         }
     }

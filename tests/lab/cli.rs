@@ -54,8 +54,9 @@ impl Cli {
         }
     }
 
-    /// The binary for interactive use: the CLI from the PATH if it is supported, otherwise [`Self::binary`]. Tests and
-    /// benchmarks use the lab's own, so that their results do not depend on the machine.
+    /// The binary for interactive use: the CLI from the PATH if it is supported, otherwise
+    /// [`Self::binary`]. Tests and benchmarks use the lab's own, so that their results do not
+    /// depend on the machine.
     pub fn interactive_binary(self, home: &Home) -> Result<PathBuf, program::Error> {
         if matches!(self, Self::Tofu | Self::Terraform) && self.is_on_path() {
             return Ok(self.name().into());
@@ -71,9 +72,7 @@ impl Cli {
     /// Its version on the PATH, if the provider supports it.
     pub(crate) fn version_on_path(self) -> Option<String> {
         let mut version = command(&[Path::new(self.name())]);
-        version
-            .args(["version", "-json"])
-            .env("CHECKPOINT_DISABLE", "1");
+        version.args(["version", "-json"]).env("CHECKPOINT_DISABLE", "1");
         supported_version(&command::output(&mut version).ok()?)
     }
 }
@@ -82,9 +81,7 @@ impl Cli {
 fn on_path(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut candidates = std::env::split_paths(&path).map(|directory| directory.join(name));
-    candidates
-        .find(|path| path.is_file())
-        .unwrap_or_else(|| name.into())
+    candidates.find(|path| path.is_file()).unwrap_or_else(|| name.into())
 }
 
 /// Whether a test can use Terraform. If not, the test is counted as skipped.
@@ -99,7 +96,8 @@ pub fn has_terraform_or_skip() -> bool {
     is_available
 }
 
-/// Whether [`Cli::NewestTerraform`] is the version that the lab installs. If not, the test is counted as skipped.
+/// Whether [`Cli::NewestTerraform`] is the version that the lab installs. If not, the test is
+/// counted as skipped.
 pub fn has_newest_terraform_or_skip() -> bool {
     let is_available = prerequisite::is_there("micromamba");
     if !is_available {
@@ -117,9 +115,7 @@ struct Version {
 fn supported_version(version_json: &str) -> Option<String> {
     // Terraform prints warnings about its configuration file before the JSON.
     let json = &version_json[version_json.find('{').unwrap_or_default()..];
-    let version = serde_json::from_str::<Version>(json)
-        .ok()?
-        .terraform_version;
+    let version = serde_json::from_str::<Version>(json).ok()?.terraform_version;
     let mut numbers = version.split('.').map(str::parse);
     let release = (numbers.next()?.ok()?, numbers.next()?.ok()?);
     (release >= OLDEST).then_some(version)

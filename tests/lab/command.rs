@@ -78,10 +78,8 @@ pub(crate) fn run<S: AsRef<OsStr>>(argv: &[S]) -> Result<String, Error> {
 
 /// Runs a prepared command and returns its standard output.
 pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
-    let output = command.output().map_err(|source| Error::Start {
-        argv: shown(command),
-        source,
-    })?;
+    let output =
+        command.output().map_err(|source| Error::Start { argv: shown(command), source })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
@@ -89,11 +87,7 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
     if text.trim().is_empty() {
         text = String::from_utf8_lossy(&output.stdout).into_owned();
     }
-    Err(Error::Failed {
-        argv: shown(command),
-        status: output.status,
-        output: tail(&text),
-    })
+    Err(Error::Failed { argv: shown(command), status: output.status, output: tail(&text) })
 }
 
 /// Runs a command that may take minutes. Its output is kept for the error, and progress is reported
@@ -121,10 +115,7 @@ pub(crate) fn with_progress<T>(what: &str, work: impl FnOnce() -> T) -> T {
 /// An error and its causes, on one line.
 pub fn causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| (*error).source());
-    causes
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(": ")
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// The tail of a command's output, cut at a character boundary.
@@ -140,10 +131,6 @@ pub(crate) fn tail(text: &str) -> String {
 /// The command line, for display.
 pub(crate) fn shown(command: &Command) -> String {
     let mut words = vec![command.get_program().to_string_lossy().into_owned()];
-    words.extend(
-        command
-            .get_args()
-            .map(|word| word.to_string_lossy().into_owned()),
-    );
+    words.extend(command.get_args().map(|word| word.to_string_lossy().into_owned()));
     words.join(" ")
 }

@@ -35,19 +35,8 @@ pub(crate) fn password_file(lab_directory: &Path) -> PathBuf {
 pub(crate) fn generate_key(lab_directory: &Path, name: &str) -> Result<(), Error> {
     let key = key_file(lab_directory).display().to_string();
     let comment = format!("etcd-lab-{name}");
-    run(&[
-        "ssh-keygen",
-        "-q",
-        "-t",
-        "ed25519",
-        "-N",
-        "",
-        "-C",
-        &comment,
-        "-f",
-        &key,
-    ])
-    .map_err(|source| Error::Key { source })?;
+    run(&["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", &comment, "-f", &key])
+        .map_err(|source| Error::Key { source })?;
     Ok(())
 }
 

@@ -57,10 +57,7 @@ pub enum Error {
     File { path: PathBuf, source: io::Error },
     /// The CLI failed and has printed the reason.
     #[error("failed to run `{step}` in the demo's directory")]
-    Tofu {
-        step: &'static str,
-        source: command::Error,
-    },
+    Tofu { step: &'static str, source: command::Error },
     /// The configuration's outputs are not those of the quickstart.
     #[error("failed to read the outputs of the quickstart")]
     Outputs { source: serde_json::Error },
@@ -127,21 +124,13 @@ pub fn create(home: &Home) -> Result<Demo, Error> {
                 let archives = scope.spawn(|| archive::ensure_these(home, &programs));
                 let provider = Provider::ensure(home)?;
                 base.join().expect(NO_PANIC)?;
-                Ok((
-                    cli.join().expect(NO_PANIC)?,
-                    archives.join().expect(NO_PANIC)?,
-                    provider,
-                ))
+                Ok((cli.join().expect(NO_PANIC)?, archives.join().expect(NO_PANIC)?, provider))
             })
         })?;
     let (cli, binary) = cli;
-    let runner = Runner {
-        home,
-        provider,
-        binary,
-        directory: home.demo(),
-    };
-    // Where the lab could download the upstream releases, the provider downloads them too, as it does for a user.
+    let runner = Runner { home, provider, binary, directory: home.demo() };
+    // Where the lab could download the upstream releases, the provider downloads them too, as it
+    // does for a user.
     let mut is_online = Download::uses_default_origin();
     for program in &programs {
         is_online &= program.release_archive(home)?.is_some();
@@ -150,22 +139,10 @@ pub fn create(home: &Home) -> Result<Demo, Error> {
     let lab = timed(&mut times, "three hosts", || hosts(home))?;
     configuration(&runner.directory, &lab, mirror)?;
     timed(&mut times, "init", || runner.run("init", &[]))?;
-    timed(&mut times, "apply: a CA and three members", || {
-        runner.run("apply", &["-auto-approve"])
-    })?;
-    let tables = timed(&mut times, "health by etcdctl over TLS", || {
-        inspect(&runner, &lab)
-    })?;
-    timed(&mut times, "plan: no changes", || {
-        runner.run("plan", &["-detailed-exitcode"])
-    })?;
-    Ok(Demo {
-        cli,
-        directory: runner.directory,
-        lab,
-        tables,
-        times,
-    })
+    timed(&mut times, "apply: a CA and three members", || runner.run("apply", &["-auto-approve"]))?;
+    let tables = timed(&mut times, "health by etcdctl over TLS", || inspect(&runner, &lab))?;
+    timed(&mut times, "plan: no changes", || runner.run("plan", &["-detailed-exitcode"]))?;
+    Ok(Demo { cli, directory: runner.directory, lab, tables, times })
 }
 
 /// Destroys the cluster, then removes the hosts and the directory. Succeeds if there is no demo.
@@ -217,18 +194,13 @@ fn hosts(home: &Home) -> Result<Lab, Error> {
         Ok(lab) => lab,
         Err(lab::Error::NotUp { .. }) => {
             let hosts = std::iter::repeat_with(spec).take(HOSTS).collect();
-            let spec = Spec {
-                name: DEFAULT_LAB.to_owned(),
-                hosts,
-                is_ephemeral: false,
-            };
+            let spec = Spec { name: DEFAULT_LAB.to_owned(), hosts, is_ephemeral: false };
             return Ok(Lab::up(home, &spec)?);
         }
         Err(error) => return Err(error.into()),
     };
-    let missing: Vec<_> = std::iter::repeat_with(spec)
-        .take(HOSTS.saturating_sub(lab.hosts().len()))
-        .collect();
+    let missing: Vec<_> =
+        std::iter::repeat_with(spec).take(HOSTS.saturating_sub(lab.hosts().len())).collect();
     if !missing.is_empty() {
         lab.add(&missing)?;
     }
@@ -271,8 +243,7 @@ struct Runner<'a> {
 
 impl Runner<'_> {
     fn command(&self) -> Command {
-        self.provider
-            .command_of(self.home, &self.binary, &self.directory)
+        self.provider.command_of(self.home, &self.binary, &self.directory)
     }
 
     /// Runs a subcommand and shows its output.
@@ -283,20 +254,14 @@ impl Runner<'_> {
             .args(arguments)
             .stdout(Stdio::inherit())
             .stderr(Stdio::inherit());
-        command::output(&mut cli)
-            .map(drop)
-            .map_err(|source| Error::Tofu { step, source })
+        command::output(&mut cli).map(drop).map_err(|source| Error::Tofu { step, source })
     }
 }
 
 /// Queries etcd from a host, with the client certificate that the provider issued there.
 fn inspect(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
-    let text = command::output(runner.command().args(["output", "-json"])).map_err(|source| {
-        Error::Tofu {
-            step: "output",
-            source,
-        }
-    })?;
+    let text = command::output(runner.command().args(["output", "-json"]))
+        .map_err(|source| Error::Tofu { step: "output", source })?;
     let outputs: Outputs =
         serde_json::from_str(&text).map_err(|source| Error::Outputs { source })?;
     let certificate = &outputs.client_certificate.value;
@@ -307,20 +272,14 @@ fn inspect(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
         format!("--key={}", certificate.key),
         "--write-out=table".to_owned(),
     ];
-    let questions = [
-        ["member", "list"],
-        ["endpoint", "health"],
-        ["endpoint", "status"],
-    ];
+    let questions = [["member", "list"], ["endpoint", "health"], ["endpoint", "status"]];
     questions
         .iter()
         .map(|question| {
             let mut argv = vec![ETCDCTL];
             argv.extend(flags.iter().map(String::as_str));
             argv.extend(question);
-            lab.hosts()[0]
-                .root_text(&argv)
-                .map_err(|source| Error::Look { source })
+            lab.hosts()[0].root_text(&argv).map_err(|source| Error::Look { source })
         })
         .collect()
 }

@@ -1,7 +1,8 @@
-//! Keeps a copy of the compiled third-party crates in the lab's home, so that a fresh clone compiles only this project.
+//! Keeps a copy of the compiled third-party crates in the lab's home, so that a fresh clone
+//! compiles only this project.
 //!
-//! Cargo checks each copied crate against its fingerprint. The project's own crates are never copied, because cargo would
-//! mistake those of another checkout for unchanged ones.
+//! Cargo checks each copied crate against its fingerprint. The project's own crates are never
+//! copied, because cargo would mistake those of another checkout for unchanged ones.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,12 +17,7 @@ use crate::progress;
 use crate::repository;
 
 /// The copy is replaced when one of these changes.
-const INPUTS: [&str; 4] = [
-    ".cargo/config.toml",
-    "Cargo.lock",
-    "Cargo.toml",
-    "rust-toolchain.toml",
-];
+const INPUTS: [&str; 4] = [".cargo/config.toml", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"];
 const KEY_FILE: &str = "key";
 const FINGERPRINTS: &str = ".fingerprint";
 
@@ -30,7 +26,8 @@ const FINGERPRINTS: &str = ".fingerprint";
 pub(crate) struct Dependencies<'a> {
     pub(crate) home: &'a Home,
     pub(crate) target: PathBuf,
-    /// The directories of the profile below `target`: that of build scripts and macros, then that of the other crates.
+    /// The directories of the profile below `target`: that of build scripts and macros, then that
+    /// of the other crates.
     pub(crate) profiles: [PathBuf; 2],
 }
 
@@ -80,19 +77,16 @@ impl Dependencies<'_> {
 
 fn report(result: io::Result<()>) {
     if let Err(error) = result {
-        progress::log(&format!(
-            "the compiled dependencies were not copied: {error}"
-        ));
+        progress::log(&format!("the compiled dependencies were not copied: {error}"));
     }
 }
 
-/// Cargo names the fingerprint of a build `<package>-<hash>`, and ends the names of its files with the same hash.
+/// Cargo names the fingerprint of a build `<package>-<hash>`, and ends the names of its files with
+/// the same hash.
 fn copy(from: &Path, to: &Path, except: &[String]) -> io::Result<()> {
     let names = |directory: &str| -> io::Result<Vec<String>> {
         let entries = fs::read_dir(from.join(directory))?;
-        entries
-            .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
-            .collect()
+        entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     };
     let fingerprints = names(FINGERPRINTS)?;
     let builds = fingerprints.iter().filter_map(|name| name.rsplit_once('-'));
@@ -106,9 +100,7 @@ fn copy(from: &Path, to: &Path, except: &[String]) -> io::Result<()> {
         for chunk in names.chunks(500) {
             // Cargo compares modification times, which `-p` preserves.
             let mut cp = command(&["cp", "-Rpf", "--"]);
-            cp.args(chunk)
-                .arg(to.join(directory))
-                .current_dir(from.join(directory));
+            cp.args(chunk).arg(to.join(directory)).current_dir(from.join(directory));
             command::output(&mut cp).map_err(io::Error::other)?;
         }
     }
@@ -127,25 +119,14 @@ mod tests {
             "build/aws-lc-sys-1a/out/a.o",
             "deps/libaws_lc_sys-1a.rlib",
         ];
-        let ours = [
-            ".fingerprint/tf-plugin-2b/lib",
-            "build/tf-plugin-2b/output",
-            "deps/layer-2b",
-        ];
-        for file in theirs
-            .iter()
-            .chain(&ours)
-            .map(|file| from.path().join(file))
-        {
+        let ours = [".fingerprint/tf-plugin-2b/lib", "build/tf-plugin-2b/output", "deps/layer-2b"];
+        for file in theirs.iter().chain(&ours).map(|file| from.path().join(file)) {
             fs::create_dir_all(file.parent().expect("a directory"))?;
             fs::File::create(file)?.set_modified(std::time::UNIX_EPOCH)?;
         }
         copy(from.path(), to.path(), &["tf-plugin".to_owned()])?;
         for file in theirs {
-            assert_eq!(
-                to.path().join(file).metadata()?.modified()?,
-                std::time::UNIX_EPOCH
-            );
+            assert_eq!(to.path().join(file).metadata()?.modified()?, std::time::UNIX_EPOCH);
         }
         assert!(ours.iter().all(|file| !to.path().join(file).exists()));
         Ok(())

@@ -50,17 +50,9 @@ impl View {
         if !cgroup::machine_has_systemd() {
             nspawn.arg("--keep-unit");
         }
-        let parts = [
-            ("bind", &self.shared),
-            ("bind-ro", &self.shown),
-            ("tmpfs", &self.hidden),
-        ];
+        let parts = [("bind", &self.shared), ("bind-ro", &self.shown), ("tmpfs", &self.hidden)];
         for (how, paths) in parts {
-            nspawn.args(
-                paths
-                    .iter()
-                    .map(|path| format!("--{how}={}", path.display())),
-            );
+            nspawn.args(paths.iter().map(|path| format!("--{how}={}", path.display())));
         }
         for (name, value) in &self.variables {
             nspawn.arg(format!("--setenv={name}={value}"));

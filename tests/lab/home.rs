@@ -26,12 +26,13 @@ pub enum Error {
     Lock { path: PathBuf, source: io::Error },
 }
 
-/// The lab's directory: `$ETCD_LAB_HOME`, by default `/var/lib/etcd-lab` for root and `~/.cache/etcd-lab` for other users.
+/// The lab's directory: `$ETCD_LAB_HOME`, by default `/var/lib/etcd-lab` for root and
+/// `~/.cache/etcd-lab` for other users.
 #[derive(Debug, Clone)]
 pub struct Home {
     root: PathBuf,
-    /// Whether upstream binaries are compiled as their makers do. Otherwise they are compiled without inlining, which saves
-    /// a third of the build time.
+    /// Whether upstream binaries are compiled as their makers do. Otherwise they are compiled
+    /// without inlining, which saves a third of the build time.
     pub(crate) inlines: bool,
 }
 
@@ -44,22 +45,14 @@ pub struct Lock {
 impl Home {
     /// Opens the home directory, creating it if necessary.
     pub fn open() -> Result<Self, Error> {
-        let set = |name| {
-            std::env::var_os(name)
-                .filter(|value| !value.is_empty())
-                .map(PathBuf::from)
-        };
+        let set =
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let cache = set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")));
         let own = cache
             .filter(|_| !rustix::process::geteuid().is_root())
             .map(|cache| cache.join("etcd-lab"));
-        let root = set(HOME_VARIABLE)
-            .or(own)
-            .unwrap_or_else(|| DEFAULT_HOME.into());
-        let home = Self {
-            root,
-            inlines: false,
-        };
+        let root = set(HOME_VARIABLE).or(own).unwrap_or_else(|| DEFAULT_HOME.into());
+        let home = Self { root, inlines: false };
         for directory in ["bases", "labs", "locks", "programs"] {
             make_directory(&home.root.join(directory))?;
         }
@@ -68,10 +61,7 @@ impl Home {
 
     /// The same home with separate upstream binaries, whose speed is that of their releases.
     pub(crate) fn for_benchmarks(&self) -> Self {
-        Self {
-            inlines: true,
-            ..self.clone()
-        }
+        Self { inlines: true, ..self.clone() }
     }
 
     /// The directory itself.
@@ -86,11 +76,7 @@ impl Home {
 
     /// Built binaries, one directory per name, version and source hash.
     pub fn programs(&self) -> PathBuf {
-        self.root.join(if self.inlines {
-            "programs/inlined"
-        } else {
-            "programs"
-        })
+        self.root.join(if self.inlines { "programs/inlined" } else { "programs" })
     }
 
     /// Labs that are up, one directory each.
@@ -100,11 +86,7 @@ impl Home {
 
     /// Release archives in upstream's layout. The provider's `download` block points here.
     pub fn archives(&self) -> PathBuf {
-        self.root.join(if self.inlines {
-            "archives-inlined"
-        } else {
-            "archives"
-        })
+        self.root.join(if self.inlines { "archives-inlined" } else { "archives" })
     }
 
     /// Built providers as filesystem mirrors, one directory per content.
@@ -112,12 +94,14 @@ impl Home {
         self.root.join("providers")
     }
 
-    /// Sources and providers of earlier releases, one directory each, and their shared target directory.
+    /// Sources and providers of earlier releases, one directory each, and their shared target
+    /// directory.
     pub(crate) fn releases(&self) -> PathBuf {
         self.root.join("releases")
     }
 
-    /// Cargo's target directories for other architectures, one per checkout. They survive `cargo clean`.
+    /// Cargo's target directories for other architectures, one per checkout. They survive `cargo
+    /// clean`.
     pub(crate) fn cross_builds(&self) -> PathBuf {
         self.root.join("cross")
     }
@@ -156,22 +140,15 @@ impl Home {
             .truncate(false)
             .write(true)
             .open(&path)
-            .map_err(|source| Error::Lock {
-                path: path.clone(),
-                source,
-            })?;
-        flock(&file, FlockOperation::LockExclusive).map_err(|source| Error::Lock {
-            path,
-            source: source.into(),
-        })?;
+            .map_err(|source| Error::Lock { path: path.clone(), source })?;
+        flock(&file, FlockOperation::LockExclusive)
+            .map_err(|source| Error::Lock { path, source: source.into() })?;
         Ok(Lock { _file: file })
     }
 }
 
 /// Creates `path` and its parents, unless it exists.
 pub(crate) fn make_directory(path: &Path) -> Result<(), Error> {
-    fs::create_dir_all(path).map_err(|source| Error::MakeDirectory {
-        path: path.to_owned(),
-        source,
-    })
+    fs::create_dir_all(path)
+        .map_err(|source| Error::MakeDirectory { path: path.to_owned(), source })
 }

@@ -31,10 +31,7 @@ pub enum Error {
     #[error("root of host {host}")]
     Root { host: String, source: root::Error },
     #[error("mounts of host {host}")]
-    Mount {
-        host: String,
-        source: overlay::Error,
-    },
+    Mount { host: String, source: overlay::Error },
     #[error(transparent)]
     Bridge(#[from] bridge::Error),
     #[error("host {host} is already running")]
@@ -167,9 +164,7 @@ impl Host {
     /// [`Error::Failed`] with the end of the output if the command fails.
     pub fn root_text(&self, argv: &[&str]) -> Result<String, Error> {
         let output = self.root(argv)?;
-        let stdout = String::from_utf8_lossy(&output.stdout)
-            .trim_end_matches('\n')
-            .to_owned();
+        let stdout = String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').to_owned();
         if output.status.success() {
             return Ok(stdout);
         }
@@ -178,31 +173,17 @@ impl Host {
             host: self.host_name().to_owned(),
             argv: argv.join(" "),
             status: output.status,
-            output: command::tail(if stderr.trim().is_empty() {
-                &stdout
-            } else {
-                &stderr
-            }),
+            output: command::tail(if stderr.trim().is_empty() { &stdout } else { &stderr }),
         })
     }
 
     /// The ssh command that logs in as the host's user; arguments may be added.
     pub fn ssh(&self) -> Command {
-        let mut ssh = command(&[
-            "ssh",
-            "-o",
-            "IdentitiesOnly=yes",
-            "-o",
-            "StrictHostKeyChecking=yes",
-        ]);
+        let mut ssh =
+            command(&["ssh", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=yes"]);
         ssh.arg("-i").arg(self.private_key_file());
-        ssh.arg("-o").arg(format!(
-            "UserKnownHostsFile={}",
-            self.known_hosts_file().display()
-        ));
-        ssh.arg("-l")
-            .arg(self.user())
-            .arg(self.address().to_string());
+        ssh.arg("-o").arg(format!("UserKnownHostsFile={}", self.known_hosts_file().display()));
+        ssh.arg("-l").arg(self.user()).arg(self.address().to_string());
         ssh
     }
 
@@ -221,14 +202,9 @@ impl Host {
 
     fn start(&self, goal: Goal) -> Result<(), Error> {
         if self.is_on() {
-            return Err(Error::IsOn {
-                host: self.host_name().to_owned(),
-            });
+            return Err(Error::IsOn { host: self.host_name().to_owned() });
         }
-        let failed = |source| Error::Mount {
-            host: self.host_name().to_owned(),
-            source,
-        };
+        let failed = |source| Error::Mount { host: self.host_name().to_owned(), source };
         self.network.restore(&self.owner)?;
         overlay::mount(&self.home, &self.record.spec, &self.machine.directory).map_err(failed)?;
         overlay::seal(&self.record.spec, &self.machine.directory).map_err(failed)?;
@@ -260,9 +236,7 @@ impl Host {
     /// [`Error::SharesDisk`] if the host has no dedicated disk.
     pub fn fill_disk(&self, free_bytes: u64) -> Result<(), Error> {
         if self.record.spec.disk_bytes.is_none() {
-            return Err(Error::SharesDisk {
-                host: self.host_name().to_owned(),
-            });
+            return Err(Error::SharesDisk { host: self.host_name().to_owned() });
         }
         self.free_disk()?;
         self.root_text(&["sh", "-ceu", FILL, "sh", &free_bytes.to_string(), FILLER])?;
@@ -287,27 +261,21 @@ impl Host {
             public_key,
             password_file: &self.password_file(),
         };
-        root::create(&self.home, &options).map_err(|source| Error::Root {
-            host: self.host_name().to_owned(),
-            source,
-        })?;
+        root::create(&self.home, &options)
+            .map_err(|source| Error::Root { host: self.host_name().to_owned(), source })?;
         self.start(Goal::Settled)
     }
 
     /// Stops the host and unmounts its root; its files stay.
     pub(crate) fn end(&self) -> Result<(), Error> {
         self.kill()?;
-        overlay::unmount(&self.machine.directory).map_err(|source| Error::Mount {
-            host: self.host_name().to_owned(),
-            source,
-        })
+        overlay::unmount(&self.machine.directory)
+            .map_err(|source| Error::Mount { host: self.host_name().to_owned(), source })
     }
 
     /// The host's line for `known_hosts`.
     pub(crate) fn known_host(&self) -> Result<String, Error> {
-        let path = self
-            .root_directory()
-            .join("etc/ssh/ssh_host_ed25519_key.pub");
+        let path = self.root_directory().join("etc/ssh/ssh_host_ed25519_key.pub");
         let key =
             fs::read_to_string(&path).map_err(|source| machine::Error::File { path, source })?;
         let words: Vec<&str> = key.split_whitespace().take(2).collect();

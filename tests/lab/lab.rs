@@ -54,22 +54,16 @@ pub enum Error {
     Record(#[from] record::Error),
     /// The directory was created by another version of the lab.
     #[error(
-        "lab {name} has format {format}, but this version supports {FORMAT}: remove it with the version that created it"
+        "lab {name} has format {format}, but this version supports {FORMAT}: remove it with the \
+         version that created it"
     )]
     Format { name: String, format: u32 },
     #[error(transparent)]
     Credentials(#[from] credentials::Error),
     #[error("host {host} of lab {lab}")]
-    Host {
-        lab: String,
-        host: String,
-        source: Box<host::Error>,
-    },
+    Host { lab: String, host: String, source: Box<host::Error> },
     #[error("failed to unmount the file systems of lab {name}")]
-    Unmount {
-        name: String,
-        source: overlay::Error,
-    },
+    Unmount { name: String, source: overlay::Error },
 }
 
 /// A running lab. Dropping it does not stop the hosts.
@@ -129,15 +123,10 @@ impl Lab {
         check_name(name)?;
         let directory = home.labs().join(name);
         let Some(record) = Record::load(&directory)? else {
-            return Err(Error::NotUp {
-                name: name.to_owned(),
-            });
+            return Err(Error::NotUp { name: name.to_owned() });
         };
         if record.format != FORMAT {
-            return Err(Error::Format {
-                name: name.to_owned(),
-                format: record.format,
-            });
+            return Err(Error::Format { name: name.to_owned(), format: record.format });
         }
         let mut lab = Self {
             home: home.clone(),
@@ -151,31 +140,20 @@ impl Lab {
         Ok(lab)
     }
 
-    /// All labs of this home, sorted by name, except those that another process is creating or removing.
+    /// All labs of this home, sorted by name, except those that another process is creating or
+    /// removing.
     pub fn all(home: &Home) -> Result<Vec<Self>, Error> {
-        let labs = Self::names(home)?
-            .into_iter()
-            .map(|name| Self::open(home, &name));
-        labs.filter(|lab| !matches!(lab, Err(Error::NotUp { .. })))
-            .collect()
+        let labs = Self::names(home)?.into_iter().map(|name| Self::open(home, &name));
+        labs.filter(|lab| !matches!(lab, Err(Error::NotUp { .. }))).collect()
     }
 
     /// Names of all labs of this home, sorted.
     pub fn names(home: &Home) -> Result<Vec<String>, Error> {
         let labs = home.labs();
-        let failed = |source| Error::File {
-            path: labs.clone(),
-            source,
-        };
+        let failed = |source| Error::File { path: labs.clone(), source };
         let mut names = Vec::new();
         for entry in fs::read_dir(&labs).map_err(failed)? {
-            names.push(
-                entry
-                    .map_err(failed)?
-                    .file_name()
-                    .to_string_lossy()
-                    .into_owned(),
-            );
+            names.push(entry.map_err(failed)?.file_name().to_string_lossy().into_owned());
         }
         names.sort();
         Ok(names)
@@ -211,10 +189,7 @@ impl Lab {
         self.hosts
             .iter()
             .find(|host| host.name() == name || host.host_name() == name)
-            .ok_or_else(|| Error::NoHost {
-                lab: self.name.clone(),
-                host: name.to_owned(),
-            })
+            .ok_or_else(|| Error::NoHost { lab: self.name.clone(), host: name.to_owned() })
     }
 
     /// Adds hosts to a running lab. If one fails to start, the existing hosts are kept.
@@ -251,15 +226,9 @@ impl Lab {
         for spec in specs {
             let number = self.record.hosts.len() + 1;
             let number = u8::try_from(number).expect("a lab has at most 99 hosts");
-            self.record.hosts.push(host::Record {
-                number,
-                spec: spec.clone(),
-            });
+            self.record.hosts.push(host::Record { number, spec: spec.clone() });
         }
-        if specs
-            .iter()
-            .any(|spec| matches!(spec.access, Access::SudoWithPassword(_)))
-        {
+        if specs.iter().any(|spec| matches!(spec.access, Access::SudoWithPassword(_))) {
             credentials::ensure_password(&self.directory)?;
         }
         // Record the hosts before creating them, so that they can be found if this run is killed.
@@ -308,28 +277,20 @@ impl Lab {
     fn write_known_hosts(&self) -> Result<(), Error> {
         let mut text = String::new();
         for host in &self.hosts {
-            let line = host
-                .known_host()
-                .map_err(|source| self.host_failed(host, source))?;
+            let line = host.known_host().map_err(|source| self.host_failed(host, source))?;
             text.push_str(&line);
         }
-        Ok(record::write_whole(
-            &self.directory.join("known_hosts"),
-            text.as_bytes(),
-        )?)
+        Ok(record::write_whole(&self.directory.join("known_hosts"), text.as_bytes())?)
     }
 
     fn remove(&mut self) -> Result<(), Error> {
         for host in self.recorded_hosts() {
-            host.end()
-                .map_err(|source| self.host_failed(&host, source))?;
+            host.end().map_err(|source| self.host_failed(&host, source))?;
         }
         // An unrecorded host should have no mounts, but deleting files through one would damage
         // the base.
-        overlay::unmount(&self.directory).map_err(|source| Error::Unmount {
-            name: self.name.clone(),
-            source,
-        })?;
+        overlay::unmount(&self.directory)
+            .map_err(|source| Error::Unmount { name: self.name.clone(), source })?;
         for network in Network::all_claimed_by(&self.owner()) {
             network.remove(&self.owner())?;
         }
@@ -344,23 +305,13 @@ impl Lab {
             .hosts
             .iter()
             .map(|record| {
-                Host::new(
-                    &self.home,
-                    &self.name,
-                    &self.directory,
-                    network,
-                    record.clone(),
-                )
+                Host::new(&self.home, &self.name, &self.directory, network, record.clone())
             })
             .collect()
     }
 
     fn host_failed(&self, host: &Host, source: host::Error) -> Error {
-        Error::Host {
-            lab: self.name.clone(),
-            host: host.name(),
-            source: Box::new(source),
-        }
+        Error::Host { lab: self.name.clone(), host: host.name(), source: Box::new(source) }
     }
 
     /// The owner that the bridge is marked with.
@@ -429,19 +380,9 @@ fn check_name(name: &str) -> Result<(), Error> {
             .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
         && !name.starts_with('-')
         && !name.ends_with('-');
-    if is_valid {
-        Ok(())
-    } else {
-        Err(Error::InvalidName {
-            name: name.to_owned(),
-        })
-    }
+    if is_valid { Ok(()) } else { Err(Error::InvalidName { name: name.to_owned() }) }
 }
 
 fn check_size(hosts: usize) -> Result<(), Error> {
-    if (1..=MOST_HOSTS).contains(&hosts) {
-        Ok(())
-    } else {
-        Err(Error::InvalidSize { hosts })
-    }
+    if (1..=MOST_HOSTS).contains(&hosts) { Ok(()) } else { Err(Error::InvalidSize { hosts }) }
 }

@@ -1,7 +1,8 @@
-//! A slow link between the controller and the hosts: a TCP proxy on loopback in front of each host's sshd.
+//! A slow link between the controller and the hosts: a TCP proxy on loopback in front of each
+//! host's sshd.
 //!
-//! It works in user space, because not every kernel has netem. It models latency and a shared uplink, but neither packet
-//! loss nor TCP's slow start.
+//! It works in user space, because not every kernel has netem. It models latency and a shared
+//! uplink, but neither packet loss nor TCP's slow start.
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -15,7 +16,8 @@ use std::time::{Duration, Instant};
 use crate::host::Host;
 
 const PIECE_BYTES: usize = 16 << 10;
-/// Pieces in flight per connection and direction: more than the bandwidth-delay product of [`Link::far`].
+/// Pieces in flight per connection and direction: more than the bandwidth-delay product of
+/// [`Link::far`].
 const PIECES_IN_FLIGHT: usize = 64;
 
 /// The link. Its proxies run until the process exits.
@@ -59,7 +61,8 @@ impl Link {
         self.per_byte * bytes
     }
 
-    /// Starts a proxy for each host, writes their host keys to `known_hosts`, and returns their addresses.
+    /// Starts a proxy for each host, writes their host keys to `known_hosts`, and returns their
+    /// addresses.
     pub fn connect(
         self: &Arc<Self>,
         hosts: &[Host],

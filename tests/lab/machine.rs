@@ -58,10 +58,7 @@ pub enum Error {
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
     #[error("failed to start machine {machine}")]
-    Start {
-        machine: String,
-        source: command::Error,
-    },
+    Start { machine: String, source: command::Error },
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// Its supervising process exited unexpectedly.
@@ -72,7 +69,10 @@ pub enum Error {
         console: String,
     },
     /// It did not come up in time.
-    #[error("machine {machine} is not up after {} s ({last_state}); console output: {console}", UP_WITHIN.as_secs())]
+    #[error(
+        "machine {machine} is not up after {} s ({last_state}); console output: {console}",
+        UP_WITHIN.as_secs()
+    )]
     NotUp {
         machine: String,
         /// The last observed state.
@@ -88,10 +88,7 @@ pub enum Error {
     Inside { machine: String, source: io::Error },
     /// It could not be stopped.
     #[error("failed to stop machine {machine}")]
-    Kill {
-        machine: String,
-        source: process::Error,
-    },
+    Kill { machine: String, source: process::Error },
 }
 
 /// When a host counts as up.
@@ -125,10 +122,7 @@ impl Machine {
         let pid_file = self.directory.join("pid");
         match fs::remove_file(&pid_file) {
             Err(source) if source.kind() != io::ErrorKind::NotFound => {
-                return Err(Error::File {
-                    path: pid_file,
-                    source,
-                });
+                return Err(Error::File { path: pid_file, source });
             }
             _ => {}
         }
@@ -142,34 +136,22 @@ impl Machine {
         // it.
         let mut start = command(&["setsid", "--fork", "sh", "-ceu", KEEP, "sh"]);
         start.arg(&console).arg(&pid_file).args(&groups).arg("--");
-        start.arg("systemd-nspawn").arg(format!(
-            "--directory={}",
-            overlay::root(&self.directory).display()
-        ));
         start
-            .arg(format!("--machine={}", self.name))
-            .arg(format!("--hostname={}", self.host_name));
+            .arg("systemd-nspawn")
+            .arg(format!("--directory={}", overlay::root(&self.directory).display()));
+        start.arg(format!("--machine={}", self.name)).arg(format!("--hostname={}", self.host_name));
         start.arg(format!("--network-bridge={}", self.bridge));
-        start.args([
-            "--boot",
-            "--quiet",
-            "--register=no",
-            "--settings=no",
-            "--console=read-only",
-        ]);
+        start.args(["--boot", "--quiet", "--register=no", "--settings=no", "--console=read-only"]);
         start.args(["--link-journal=no", "--resolv-conf=off", "--timezone=off"]);
         if !cgroup::machine_has_systemd() {
             start.arg("--keep-unit");
         }
         // The caller's environment may hold secrets, so none of it is passed on.
-        start.env_clear().env(
-            "PATH",
-            "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-        );
-        command::output(&mut start).map_err(|source| Error::Start {
-            machine: self.name.clone(),
-            source,
-        })?;
+        start
+            .env_clear()
+            .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+        command::output(&mut start)
+            .map_err(|source| Error::Start { machine: self.name.clone(), source })?;
         let end = Instant::now() + STARTED_WITHIN;
         while Instant::now() < end {
             if let Ok(text) = fs::read_to_string(&pid_file)
@@ -184,19 +166,13 @@ impl Machine {
 
     /// The container's supervisor, if it is running.
     pub(crate) fn keeper(&self) -> Option<Process> {
-        let pid = fs::read_to_string(self.directory.join("pid"))
-            .ok()?
-            .trim()
-            .parse()
-            .ok()?;
+        let pid = fs::read_to_string(self.directory.join("pid")).ok()?.trim().parse().ok()?;
         let process = Process::of(pid)?;
         // The PID may have been reused. Only the supervisor has the host's directory in its
         // arguments.
         let arguments = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
         let directory = format!("{}/", self.directory.display());
-        String::from_utf8_lossy(&arguments)
-            .contains(&directory)
-            .then_some(process)
+        String::from_utf8_lossy(&arguments).contains(&directory).then_some(process)
     }
 
     /// Waits until sshd answers and `goal` is reached.
@@ -236,12 +212,7 @@ impl Machine {
     }
 
     fn takes_logins(&self, init: &Process) -> Result<bool, Error> {
-        let argv = [
-            "systemctl",
-            "is-active",
-            "ssh.service",
-            "systemd-user-sessions.service",
-        ];
+        let argv = ["systemctl", "is-active", "ssh.service", "systemd-user-sessions.service"];
         Ok(self.inside(init, &argv)?.status.success())
     }
 
@@ -257,39 +228,23 @@ impl Machine {
     pub(crate) fn inside(&self, init: &Process, argv: &[&str]) -> Result<Output, Error> {
         let mut enter = command(&["nsenter", "--target", &init.pid().to_string()]);
         enter
-            .args([
-                "--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--",
-            ])
+            .args(["--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--"])
             .args(argv)
             .env_clear();
         enter
-            .env(
-                "PATH",
-                "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-            )
+            .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .env("HOME", "/root");
-        enter
-            .env("LANG", "C.UTF-8")
-            .envs([command::NO_AWS_METADATA]);
-        enter.output().map_err(|source| Error::Inside {
-            machine: self.name.clone(),
-            source,
-        })
+        enter.env("LANG", "C.UTF-8").envs([command::NO_AWS_METADATA]);
+        enter.output().map_err(|source| Error::Inside { machine: self.name.clone(), source })
     }
 
     /// Stops the container as a power failure does, and removes its control groups.
     pub(crate) fn kill(&self, keeper: &Process) -> Result<(), Error> {
-        let failed = |source| Error::Kill {
-            machine: self.name.clone(),
-            source,
-        };
+        let failed = |source| Error::Kill { machine: self.name.clone(), source };
         // Kill the supervisor first, or it would restart the container as after a reboot.
         let supervisor = keeper.only_child();
         let init = supervisor.as_ref().and_then(Process::only_child);
-        for process in [Some(keeper), supervisor.as_ref(), init.as_ref()]
-            .into_iter()
-            .flatten()
-        {
+        for process in [Some(keeper), supervisor.as_ref(), init.as_ref()].into_iter().flatten() {
             process.kill(EXIT_TIMEOUT).map_err(failed)?;
         }
         cgroup::remove(&self.name)?;
@@ -298,9 +253,7 @@ impl Machine {
 
     /// The error for a container that does not run.
     pub(crate) fn off(&self) -> Error {
-        Error::Off {
-            machine: self.name.clone(),
-        }
+        Error::Off { machine: self.name.clone() }
     }
 
     /// The file with the container's console output.
@@ -309,10 +262,7 @@ impl Machine {
     }
 
     fn ended(&self) -> Error {
-        Error::Ended {
-            machine: self.name.clone(),
-            console: last_of(&self.console()),
-        }
+        Error::Ended { machine: self.name.clone(), console: last_of(&self.console()) }
     }
 
     fn not_up(&self, last_state: &str) -> Error {
@@ -333,9 +283,7 @@ fn last_of(console: &Path) -> String {
 
 /// Whether a server sends an SSH identification string (RFC 4253, section 4.2) before `end`.
 fn answers_ssh(address: IpAddr, end: Instant) -> bool {
-    while let Some(left) = end
-        .checked_duration_since(Instant::now())
-        .filter(|left| !left.is_zero())
+    while let Some(left) = end.checked_duration_since(Instant::now()).filter(|left| !left.is_zero())
     {
         let attempt = left.min(Duration::from_secs(1));
         if let Ok(mut stream) = TcpStream::connect_timeout(&SocketAddr::new(address, 22), attempt) {

@@ -67,10 +67,7 @@ fn run(action: Action) -> Outcome {
             let mut all = bench::Part::value_variants().to_vec();
             all.retain(|part| *part != bench::Part::Sizes);
             let parts = if parts.is_empty() { &all } else { &parts };
-            say!(
-                "{}",
-                bench::run(&home, runs.into(), parts, quick)?.markdown(quick)
-            );
+            say!("{}", bench::run(&home, runs.into(), parts, quick)?.markdown(quick));
             Ok(ExitCode::SUCCESS)
         }
         Action::Provider => {
@@ -80,10 +77,7 @@ fn run(action: Action) -> Outcome {
         }
         Action::Install => {
             let provider = Provider::released(&home)?.binary;
-            Err(std::process::Command::new(provider)
-                .arg("install")
-                .exec()
-                .into())
+            Err(std::process::Command::new(provider).arg("install").exec().into())
         }
         Action::Release { step } => release_step(&home, step),
         Action::Test(options) => testing::test(&home, &options),
@@ -107,10 +101,7 @@ fn run(action: Action) -> Outcome {
             let output = host.root(&argv)?;
             std::io::stdout().write_all(&output.stdout)?;
             std::io::stderr().write_all(&output.stderr)?;
-            let code = output
-                .status
-                .code()
-                .and_then(|code| u8::try_from(code).ok());
+            let code = output.status.code().and_then(|code| u8::try_from(code).ok());
             Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
         }),
         Action::PowerOff { target } => on(&home, &target, |host| done(host.kill())),
@@ -147,14 +138,7 @@ fn done<E: Error + 'static>(result: Result<(), E>) -> Outcome {
 fn up(home: &Home, options: &Up) -> Outcome {
     prerequisite::for_hosts(home)?;
     let hosts = options.specs();
-    let lab = Lab::up(
-        home,
-        &Spec {
-            name: options.lab.clone(),
-            hosts,
-            is_ephemeral: false,
-        },
-    )?;
+    let lab = Lab::up(home, &Spec { name: options.lab.clone(), hosts, is_ephemeral: false })?;
     status::print(home, Some(lab.name()), options.json)?;
     if !options.json {
         let name = lab.name();
@@ -168,11 +152,7 @@ fn up(home: &Home, options: &Up) -> Outcome {
 
 fn down(home: &Home, lab: &str, all: bool) -> Outcome {
     labs::sweep(home)?;
-    let labs = if all {
-        Lab::all(home)?
-    } else {
-        vec![Lab::open(home, lab)?]
-    };
+    let labs = if all { Lab::all(home)? } else { vec![Lab::open(home, lab)?] };
     for lab in labs {
         let name = lab.name().to_owned();
         lab.down()?;
@@ -196,11 +176,7 @@ fn show_demo(home: &Home) -> Outcome {
     say!("  cargo lab ssh 1                               a shell on the first host");
     say!("  cargo lab root 2 journalctl -u 'etcd-demo-*'  the log of a member");
     say!("  cargo lab power-off 3; cargo lab boot 3       a power failure and its end");
-    say!(
-        "  cargo lab {} -chdir={} plan",
-        demo.cli.name(),
-        demo.directory.display()
-    );
+    say!("  cargo lab {} -chdir={} plan", demo.cli.name(), demo.directory.display());
     say!("Remove it all\n  cargo lab demo --destroy");
     Ok(ExitCode::SUCCESS)
 }
@@ -209,9 +185,7 @@ fn show_demo(home: &Home) -> Outcome {
 fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     let provider = Provider::ensure(home)?;
     let directory = std::env::current_dir()?;
-    let changed = arguments
-        .iter()
-        .find_map(|argument| argument.strip_prefix("-chdir="));
+    let changed = arguments.iter().find_map(|argument| argument.strip_prefix("-chdir="));
     let module = changed.map_or_else(|| directory.clone(), |inner| directory.join(inner));
     let is_init = arguments.iter().any(|argument| argument == "init");
     // Terragrunt runs `init` automatically for any command.
@@ -228,9 +202,7 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     } else {
         provider.command_of(home, &cli.interactive_binary(home)?, &directory)
     };
-    command
-        .args(arguments)
-        .stdin(std::process::Stdio::inherit());
+    command.args(arguments).stdin(std::process::Stdio::inherit());
     Err(command.exec().into())
 }
 

@@ -35,10 +35,7 @@ fn respond(mut stream: &TcpStream, archives: &Path) -> io::Result<()> {
         Some(file) => ("200 OK", file.metadata()?.len()),
         None => ("404 Not Found", 0),
     };
-    write!(
-        stream,
-        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-    )?;
+    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n")?;
     if let Some(file) = file.filter(|_| method == Some("GET")) {
         io::copy(&mut File::open(file)?, &mut stream)?;
     }

@@ -21,18 +21,12 @@ pub enum Error {
     Base(#[from] base::Error),
     /// A command that mounts or creates a file system failed.
     #[error("{step}")]
-    Mount {
-        step: &'static str,
-        source: command::Error,
-    },
+    Mount { step: &'static str, source: command::Error },
     #[error("failed to create {}", path.display())]
     Make { path: PathBuf, source: io::Error },
     /// A mount below a host's directory could not be undone.
     #[error("failed to unmount {}", path.display())]
-    Unmount {
-        path: PathBuf,
-        source: command::Error,
-    },
+    Unmount { path: PathBuf, source: command::Error },
     #[error("failed to read /proc/self/mountinfo")]
     Mounts { source: io::Error },
 }
@@ -56,10 +50,7 @@ pub(crate) fn mount(home: &Home, spec: &HostSpec, directory: &Path) -> Result<()
 fn mount_all(home: &Home, spec: &HostSpec, directory: &Path) -> Result<(), Error> {
     let root = root(directory);
     let layers = package::ensure(home, spec.release, &spec.with_packages)?;
-    let layers: Vec<String> = layers
-        .iter()
-        .map(|layer| layer.display().to_string())
-        .collect();
+    let layers: Vec<String> = layers.iter().map(|layer| layer.display().to_string()).collect();
     for part in ["upper", "work", "root"] {
         let part = directory.join(part);
         fs::create_dir_all(&part).map_err(|source| Error::Make { path: part, source })?;
@@ -71,21 +62,10 @@ fn mount_all(home: &Home, spec: &HostSpec, directory: &Path) -> Result<(), Error
         directory.join("work").display()
     );
     let mounted = |argv: &[&str]| {
-        run(argv).map(drop).map_err(|source| Error::Mount {
-            step: "mount the root",
-            source,
-        })
+        run(argv).map(drop).map_err(|source| Error::Mount { step: "mount the root", source })
     };
     let at = |inner: &str| root.join(inner).display().to_string();
-    mounted(&[
-        "mount",
-        "-t",
-        "overlay",
-        "etcd-lab",
-        "-o",
-        &options,
-        &root.display().to_string(),
-    ])?;
+    mounted(&["mount", "-t", "overlay", "etcd-lab", "-o", &options, &root.display().to_string()])?;
     if let Some(bytes) = spec.disk_bytes {
         disk(directory, &root, bytes)?;
     }
@@ -105,14 +85,8 @@ pub(crate) fn seal(spec: &HostSpec, directory: &Path) -> Result<(), Error> {
         return Ok(());
     }
     let usr = usr.display().to_string();
-    for argv in [
-        ["mount", "--bind", &usr, &usr],
-        ["mount", "-o", "remount,bind,ro", &usr],
-    ] {
-        run(&argv).map_err(|source| Error::Mount {
-            step: "make /usr read-only",
-            source,
-        })?;
+    for argv in [["mount", "--bind", &usr, &usr], ["mount", "-o", "remount,bind,ro", &usr]] {
+        run(&argv).map_err(|source| Error::Mount { step: "make /usr read-only", source })?;
     }
     Ok(())
 }
@@ -141,67 +115,36 @@ fn is_mounted(path: &Path) -> Result<bool, Error> {
 fn mounts() -> Result<Vec<PathBuf>, Error> {
     let text =
         fs::read_to_string("/proc/self/mountinfo").map_err(|source| Error::Mounts { source })?;
-    // Field 5 is the mount point (proc(5)). The lab's own paths have no character that the kernel would escape.
-    Ok(text
-        .lines()
-        .filter_map(|line| line.split(' ').nth(4))
-        .map(PathBuf::from)
-        .collect())
+    // Field 5 is the mount point (proc(5)). The lab's own paths have no character that the kernel
+    // would escape.
+    Ok(text.lines().filter_map(|line| line.split(' ').nth(4)).map(PathBuf::from).collect())
 }
 
 /// Mounts a dedicated disk at `/var`, with the base's content.
 fn disk(directory: &Path, root: &Path, bytes: u64) -> Result<(), Error> {
     let step = |step: &'static str, argv: &[&str]| {
-        run(argv)
-            .map(drop)
-            .map_err(|source| Error::Mount { step, source })
+        run(argv).map(drop).map_err(|source| Error::Mount { step, source })
     };
     let image = directory.join("var.img");
     let var = root.join("var").display().to_string();
     if !image.exists() {
         let new = directory.join("var.new");
         let aside = directory.join("var");
-        let file = fs::File::create(&new).map_err(|source| Error::Make {
-            path: new.clone(),
-            source,
-        })?;
-        file.set_len(bytes).map_err(|source| Error::Make {
-            path: new.clone(),
-            source,
-        })?;
-        fs::create_dir_all(&aside).map_err(|source| Error::Make {
-            path: aside.clone(),
-            source,
-        })?;
+        let file =
+            fs::File::create(&new).map_err(|source| Error::Make { path: new.clone(), source })?;
+        file.set_len(bytes).map_err(|source| Error::Make { path: new.clone(), source })?;
+        fs::create_dir_all(&aside).map_err(|source| Error::Make { path: aside.clone(), source })?;
         let aside = aside.display().to_string();
         let shown = new.display().to_string();
         // No blocks are reserved for root, so a full disk is full for every user.
         step(
             "format the disk",
-            &[
-                "mkfs.ext4",
-                "-q",
-                "-F",
-                "-m",
-                "0",
-                "-E",
-                "lazy_itable_init=1,nodiscard",
-                &shown,
-            ],
+            &["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,nodiscard", &shown],
         )?;
-        step(
-            "mount the new disk",
-            &["mount", "-o", "loop", &shown, &aside],
-        )?;
-        step(
-            "copy /var to the disk",
-            &["cp", "-a", &format!("{var}/."), &aside],
-        )?;
+        step("mount the new disk", &["mount", "-o", "loop", &shown, &aside])?;
+        step("copy /var to the disk", &["cp", "-a", &format!("{var}/."), &aside])?;
         step("unmount the new disk", &["umount", &aside])?;
         fs::rename(&new, &image).map_err(|source| Error::Make { path: new, source })?;
     }
-    step(
-        "mount the disk",
-        &["mount", "-o", "loop", &image.display().to_string(), &var],
-    )
+    step("mount the disk", &["mount", "-o", "loop", &image.display().to_string(), &var])
 }

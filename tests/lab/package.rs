@@ -70,11 +70,7 @@ fn name(release: Release, packages: &[String], below: &[&Path]) -> String {
 
 fn install(release: Release, root: &Path, packages: &[String]) -> Result<(), Error> {
     let step = |step: &str, result: io::Result<()>| {
-        result.map_err(|source| Error::Prepare {
-            release,
-            step: step.to_owned(),
-            source,
-        })
+        result.map_err(|source| Error::Prepare { release, step: step.to_owned(), source })
     };
     let names = root.join("etc/resolv.conf");
     let policy = root.join(POLICY);
@@ -94,11 +90,7 @@ fn install(release: Release, root: &Path, packages: &[String]) -> Result<(), Err
         apt.env("DEBIAN_FRONTEND", "noninteractive");
         command::long(&format!("installing {shown}"), &mut apt)
             .map(drop)
-            .map_err(|source| Error::Packages {
-                release,
-                packages: shown.clone(),
-                source,
-            })
+            .map_err(|source| Error::Packages { release, packages: shown.clone(), source })
     };
     let mut words = vec!["install", "--yes", "--no-install-recommends"];
     words.extend(packages.iter().map(String::as_str));

@@ -18,11 +18,7 @@ impl Architecture {
     pub const ALL: [Self; 2] = [Self::Amd64, Self::Arm64];
 
     /// The architecture of this machine.
-    pub const NATIVE: Self = if cfg!(target_arch = "aarch64") {
-        Self::Arm64
-    } else {
-        Self::Amd64
-    };
+    pub const NATIVE: Self = if cfg!(target_arch = "aarch64") { Self::Arm64 } else { Self::Amd64 };
 
     /// Rust's target for Linux.
     pub(crate) fn target(self) -> &'static str {

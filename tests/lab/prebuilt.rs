@@ -72,7 +72,8 @@ impl Download {
         })
     }
 
-    /// Downloads and verifies the archive into `directory`, and extracts its binaries into `directory/bin`.
+    /// Downloads and verifies the archive into `directory`, and extracts its binaries into
+    /// `directory/bin`.
     pub(crate) fn fetch(&self, directory: &Path) -> Result<(), Error> {
         let path = directory.join(ARCHIVE);
         command::long(&self.archive, self.curl(&self.archive).arg("-o").arg(&path))?;
@@ -84,15 +85,11 @@ impl Download {
         };
         let actual = hex::encode(Sha256::digest(fs::read(&path).map_err(failed(&path))?));
         let expected = [actual.as_str(), &self.archive];
-        if !checksums
-            .lines()
-            .any(|line| line.split_whitespace().eq(expected))
-        {
+        if !checksums.lines().any(|line| line.split_whitespace().eq(expected)) {
             let archive = self.archive.clone();
             return Err(Error::Checksum { archive, actual });
         }
-        self.extract(&path, &directory.join("bin"))
-            .map_err(failed(&path))
+        self.extract(&path, &directory.join("bin")).map_err(failed(&path))
     }
 
     fn curl(&self, file: &str) -> std::process::Command {
@@ -130,7 +127,8 @@ pub(crate) fn archive_name(name: &str, version: &str, architecture: Architecture
     }
 }
 
-/// Installs `packages` (`name=version ...`) with micromamba, and copies their static `binaries` into `directory/bin`.
+/// Installs `packages` (`name=version ...`) with micromamba, and copies their static `binaries`
+/// into `directory/bin`.
 pub(crate) fn from_conda_forge(
     packages: &str,
     binaries: &[&str],
@@ -173,11 +171,7 @@ mod tests {
         let bytes = bytes.expect("an archive");
         fs::create_dir_all(release).expect("a release");
         fs::write(release.join(&download.archive), &bytes).expect("an archive");
-        let sha256 = hex::encode(Sha256::digest(if lists_checksum {
-            &bytes[..]
-        } else {
-            b""
-        }));
+        let sha256 = hex::encode(Sha256::digest(if lists_checksum { &bytes[..] } else { b"" }));
         let checksums = download.checksums.as_deref().unwrap_or("SHA256SUMS");
         let line = format!("{sha256}  {}\n", download.archive);
         fs::write(release.join(checksums), line).expect("checksums");
@@ -191,24 +185,15 @@ mod tests {
         let binary = fetch("tofu", &["README.md", "tofu"], true).expect("a download");
         assert_eq!(binary, b"tofu");
         let error = fetch("tofu", &["README.md"], true).expect_err("no binary");
-        assert!(
-            error.to_string().contains("does not contain tofu"),
-            "{error}"
-        );
+        assert!(error.to_string().contains("does not contain tofu"), "{error}");
     }
 
     #[test]
     fn rejects_an_archive_that_is_not_the_published_one() {
         let tampered = fetch("tofu", &["tofu"], false);
-        assert!(
-            matches!(tampered, Err(Error::Checksum { .. })),
-            "{tampered:?}"
-        );
+        assert!(matches!(tampered, Err(Error::Checksum { .. })), "{tampered:?}");
         // The checksum file beside the archive does not override a pinned checksum.
         let unpinned = fetch("etcd", &["etcd", "etcdctl", "etcdutl"], true);
-        assert!(
-            matches!(unpinned, Err(Error::Checksum { .. })),
-            "{unpinned:?}"
-        );
+        assert!(matches!(unpinned, Err(Error::Checksum { .. })), "{unpinned:?}");
     }
 }

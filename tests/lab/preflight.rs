@@ -1,4 +1,5 @@
-//! What this machine can run. It is checked before the first build, so that nothing fails for it minutes later.
+//! What this machine can run. It is checked before the first build, so that nothing fails for it
+//! minutes later.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -36,14 +37,16 @@ pub enum Error {
     Prerequisite(#[from] prerequisite::Error),
     #[error("{0}. Nothing was built")]
     NoHosts(String),
-    #[error("{} has {free_gb} GB free, and this command needs {needed_gb} GB. Nothing was built. Free up space, or move it with {variable}", path.display())]
-    DiskTooSmall {
-        path: PathBuf,
-        free_gb: u64,
-        needed_gb: u64,
-        variable: &'static str,
-    },
-    #[error("with CI=true, every selected test must be able to run. Nothing was built:\n  {}", .0.join("\n  "))]
+    #[error(
+        "{} has {free_gb} GB free, and this command needs {needed_gb} GB. Nothing was built. Free \
+         up space, or move it with {variable}",
+        path.display()
+    )]
+    DiskTooSmall { path: PathBuf, free_gb: u64, needed_gb: u64, variable: &'static str },
+    #[error(
+        "with CI=true, every selected test must be able to run. Nothing was built:\n  {}",
+        .0.join("\n  ")
+    )]
     Incomplete(Vec<String>),
 }
 
@@ -56,16 +59,14 @@ pub(crate) struct Preflight {
 }
 
 impl Preflight {
-    /// Installs the missing system packages if it can. In CI, anything that is still missing is an error.
+    /// Installs the missing system packages if it can. In CI, anything that is still missing is an
+    /// error.
     pub(crate) fn check(
         home: &Home,
         needs: &[&String],
         lints_scripts: bool,
     ) -> Result<Self, Error> {
-        let needed_gb = match (
-            workspace::is_built(TEST_BINARY),
-            home.dependencies().exists(),
-        ) {
+        let needed_gb = match (workspace::is_built(TEST_BINARY), home.dependencies().exists()) {
             (true, _) => BUILT_GB,
             (false, true) => BUILD_GB,
             (false, false) => TESTS_GB,
@@ -88,15 +89,10 @@ impl Preflight {
         names.sort_unstable();
         names.dedup();
         let lack = |name: &str| {
-            Some((
-                name.to_owned(),
-                tier::why_unavailable(home, name, no_hosts.as_deref())?,
-            ))
+            Some((name.to_owned(), tier::why_unavailable(home, name, no_hosts.as_deref())?))
         };
         let lacking: BTreeMap<String, String> = names.into_iter().filter_map(lack).collect();
-        let lines = lacking
-            .iter()
-            .map(|(name, reason)| format!("{name}: {reason}"));
+        let lines = lacking.iter().map(|(name, reason)| format!("{name}: {reason}"));
         if is_ci() && !lacking.is_empty() {
             return Err(Error::Incomplete(lines.collect()));
         }
@@ -114,10 +110,7 @@ impl Preflight {
     }
 
     pub(crate) fn omitted(&self) -> Vec<String> {
-        self.lacks(SHELLCHECK)
-            .map(|reason| format!("ShellCheck: {reason}"))
-            .into_iter()
-            .collect()
+        self.lacks(SHELLCHECK).map(|reason| format!("ShellCheck: {reason}")).into_iter().collect()
     }
 }
 
@@ -132,14 +125,7 @@ pub fn require_hosts(home: &Home) -> Result<(), Error> {
 
 /// Fails unless the demo fits on the disk.
 pub(crate) fn require_space_for_demo(home: &Home) -> Result<(), Error> {
-    require_space(
-        home,
-        if workspace::is_built(workspace::PROVIDER) {
-            BUILT_GB
-        } else {
-            BUILD_GB
-        },
-    )
+    require_space(home, if workspace::is_built(workspace::PROVIDER) { BUILT_GB } else { BUILD_GB })
 }
 
 fn why_no_hosts(home: &Home) -> Option<String> {
@@ -150,14 +136,15 @@ fn why_no_hosts(home: &Home) -> Option<String> {
     }
     if !prerequisite::is_root() {
         return Some(
-            "the lab's hosts need root: prefix the command with `sudo --preserve-env env \"PATH=$PATH\" \"HOME=$HOME\"`".to_owned(),
+            "the lab's hosts need root: prefix the command with `sudo --preserve-env env \
+             \"PATH=$PATH\" \"HOME=$HOME\"`"
+                .to_owned(),
         );
     }
     let probe = || {
         let directory = tempfile::tempdir_in(home.path()).map_err(|error| error.to_string())?;
-        let mut unshare = command(&[
-            "unshare", "--mount", "--net", "--pid", "--fork", "sh", "-ec", PROBE, "sh",
-        ]);
+        let mut unshare =
+            command(&["unshare", "--mount", "--net", "--pid", "--fork", "sh", "-ec", PROBE, "sh"]);
         command::output(unshare.arg(directory.path())).map_err(|error| match error {
             command::Error::Failed { output, .. } => {
                 output.lines().next().unwrap_or_default().to_owned()
@@ -167,8 +154,9 @@ fn why_no_hosts(home: &Home) -> Option<String> {
     };
     let cause = probe().err()?;
     Some(format!(
-        "the lab's hosts need namespaces, bridges, and device nodes and overlay mounts in {} ({cause}): use a virtual \
-         machine, or a privileged container with ETCD_LAB_HOME on a volume",
+        "the lab's hosts need namespaces, bridges, and device nodes and overlay mounts in {} \
+         ({cause}): use a virtual machine, or a privileged container with ETCD_LAB_HOME on a \
+         volume",
         home.path().display()
     ))
 }
@@ -179,16 +167,9 @@ fn require_space(home: &Home, needed_gb: u64) -> Result<(), Error> {
         (workspace::target_directory(), "CARGO_TARGET_DIR"),
     ] {
         // A directory that does not exist yet is created on the file system of its parent.
-        let free_gb = path
-            .ancestors()
-            .find_map(|directory| free_gb(directory).ok());
+        let free_gb = path.ancestors().find_map(|directory| free_gb(directory).ok());
         if let Some(free_gb) = free_gb.filter(|free_gb| *free_gb < needed_gb) {
-            return Err(Error::DiskTooSmall {
-                path,
-                free_gb,
-                needed_gb,
-                variable,
-            });
+            return Err(Error::DiskTooSmall { path, free_gb, needed_gb, variable });
         }
     }
     Ok(())

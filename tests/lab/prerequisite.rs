@@ -43,11 +43,8 @@ const TALOS: [Prerequisite; 3] = [("busybox", "busybox"), ("jq", "jq"), ("runc",
 const SCRIPTS: [Prerequisite; 1] = [("shellcheck", "shellcheck")];
 /// Packages for the tests that need no host, some of which start their own SSH server. The base
 /// root has them, so they are not installed on this machine.
-const TESTS: [Prerequisite; 3] = [
-    ("curl", "curl"),
-    ("ssh-keygen", "openssh-client"),
-    ("sshd", "openssh-server"),
-];
+const TESTS: [Prerequisite; 3] =
+    [("curl", "curl"), ("ssh-keygen", "openssh-client"), ("sshd", "openssh-server")];
 
 /// The machine does not meet the lab's prerequisites, or installing them failed.
 #[derive(Debug, thiserror::Error)]
@@ -62,10 +59,7 @@ pub enum Error {
     #[error("this machine has no apt-get: install {packages} with its package manager")]
     NoApt { packages: String },
     #[error("failed to install {packages}")]
-    Install {
-        packages: String,
-        source: command::Error,
-    },
+    Install { packages: String, source: command::Error },
 }
 
 /// Checks that hosts can be created.
@@ -86,10 +80,9 @@ pub fn for_builds(home: &Home) -> Result<(), Error> {
 /// Installs the C toolchain and Rust's standard library for Linux on another architecture.
 pub fn for_cross_builds(home: &Home, architecture: Architecture) -> Result<(), Error> {
     let (compiler, libc) = match architecture {
-        Architecture::Amd64 => (
-            "gcc-x86-64-linux-gnu",
-            ("/usr/x86_64-linux-gnu/lib/libc.a", "libc6-dev-amd64-cross"),
-        ),
+        Architecture::Amd64 => {
+            ("gcc-x86-64-linux-gnu", ("/usr/x86_64-linux-gnu/lib/libc.a", "libc6-dev-amd64-cross"))
+        }
         Architecture::Arm64 => (
             "gcc-aarch64-linux-gnu",
             ("/usr/aarch64-linux-gnu/lib/libc.a", "libc6-dev-arm64-cross"),
@@ -100,10 +93,7 @@ pub fn for_cross_builds(home: &Home, architecture: Architecture) -> Result<(), E
     let mut rustup = command(&["rustup", "target", "add", target]);
     command::long("rustup", rustup.current_dir(repository::root()))
         .map(drop)
-        .map_err(|source| Error::Install {
-            packages: format!("the Rust target {target}"),
-            source,
-        })
+        .map_err(|source| Error::Install { packages: format!("the Rust target {target}"), source })
 }
 
 /// Checks that a release can be packed, signed and unpacked.
@@ -126,11 +116,10 @@ pub(crate) fn for_tests(home: &Home) -> Result<(), Error> {
     install(home, &[&HOSTS[..], &EXAMPLES].concat())
 }
 
-/// Checks that a binary is there. An SSH server is never installed on this machine, where its package would start it.
+/// Checks that a binary is there. An SSH server is never installed on this machine, where its
+/// package would start it.
 pub(crate) fn for_tool(home: &Home, name: &str) -> Result<(), Error> {
-    let mut tools = [&RELEASES[..], &EXAMPLES, &SCRIPTS, &TALOS]
-        .into_iter()
-        .flatten();
+    let mut tools = [&RELEASES[..], &EXAMPLES, &SCRIPTS, &TALOS].into_iter().flatten();
     match tools.find(|(file, _)| *file == name) {
         Some(tool) => install(home, &[*tool]),
         None if is_there(name) => Ok(()),
@@ -161,10 +150,7 @@ pub fn for_programs() -> Result<(), Error> {
     // From 1.21 on, Go downloads the version that a module requires.
     let version = command::run(&["go", "env", "GOVERSION"]).unwrap_or_default();
     let minor = version.strip_prefix("go1.").and_then(|rest| {
-        rest.split(|letter: char| !letter.is_ascii_digit())
-            .next()?
-            .parse::<u32>()
-            .ok()
+        rest.split(|letter: char| !letter.is_ascii_digit()).next()?.parse::<u32>().ok()
     });
     if minor.is_some_and(|minor| minor >= 21) {
         return Ok(());
@@ -216,10 +202,7 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
     // A machine's package lists are often current, and updating them takes longer than the rest.
     apt(&install)
         .or_else(|_| apt(&["update"]).and_then(|()| apt(&install)))
-        .map_err(|source| Error::Install {
-            packages: shown,
-            source,
-        })
+        .map_err(|source| Error::Install { packages: shown, source })
 }
 
 /// Whether a binary is on `PATH`, or a file exists at its path.

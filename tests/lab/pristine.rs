@@ -1,7 +1,8 @@
 //! The Debian root in which the tests without hosts run, if the machine can boot hosts.
 //!
-//! It has an SSH server, which the lab must not install on the machine itself, and none of the machine's other packages. The
-//! test binaries are static. The repository and the build output keep their paths.
+//! It has an SSH server, which the lab must not install on the machine itself, and none of the
+//! machine's other packages. The test binaries are static. The repository and the build output keep
+//! their paths.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -54,11 +55,7 @@ impl Pristine {
         let mut fetch = command(&["cargo", "fetch", "--locked", "--quiet"]);
         command::long("downloading crates", fetch.current_dir(repository::root()))
             .map_err(|source| Error::Fetch { source })?;
-        Ok(Self {
-            root,
-            toolchain: PathBuf::from(toolchain.trim()),
-            cargo_home: cargo_home(),
-        })
+        Ok(Self { root, toolchain: PathBuf::from(toolchain.trim()), cargo_home: cargo_home() })
     }
 
     /// Wraps a command to run in the root, with its directory, its explicitly set variables, and

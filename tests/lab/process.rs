@@ -30,11 +30,7 @@ impl Process {
     /// The process with this `pid`, or `None` if there is none or it is a zombie.
     pub fn of(pid: i32) -> Option<Self> {
         let start_ticks = start_ticks(pid)?;
-        Some(Self {
-            pid,
-            start_ticks,
-            boot_id: boot_id(),
-        })
+        Some(Self { pid, start_ticks, boot_id: boot_id() })
     }
 
     /// This process.
@@ -67,19 +63,13 @@ impl Process {
 
     /// Its children, their children, and so on.
     pub(crate) fn descendants(&self) -> Vec<Self> {
-        let threads = fs::read_dir(format!("/proc/{}/task", self.pid))
-            .into_iter()
-            .flatten()
-            .flatten();
+        let threads =
+            fs::read_dir(format!("/proc/{}/task", self.pid)).into_iter().flatten().flatten();
         let lists =
             threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
         let pids = lists.collect::<Vec<_>>().join(" ");
-        let children = pids
-            .split_whitespace()
-            .filter_map(|pid| Self::of(pid.parse().ok()?));
-        children
-            .flat_map(|child| [vec![child.clone()], child.descendants()].concat())
-            .collect()
+        let children = pids.split_whitespace().filter_map(|pid| Self::of(pid.parse().ok()?));
+        children.flat_map(|child| [vec![child.clone()], child.descendants()].concat()).collect()
     }
 
     /// Kills the process, unless it has exited, and waits for its exit.
@@ -94,10 +84,7 @@ impl Process {
         use rustix::io::Errno;
         use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
-        let failed = |source: Errno| Error::Signal {
-            pid: self.pid,
-            source: source.into(),
-        };
+        let failed = |source: Errno| Error::Signal { pid: self.pid, source: source.into() };
         let Some(pid) = Pid::from_raw(self.pid) else {
             return Ok(());
         };
@@ -130,19 +117,13 @@ impl Process {
                 Err(source) => return Err(failed(source)),
             }
         }
-        Err(Error::StillThere {
-            pid: self.pid,
-            deadline,
-        })
+        Err(Error::StillThere { pid: self.pid, deadline })
     }
 
     /// Always fails: only Linux can signal a process without the risk that its PID was reused.
     #[cfg(not(target_os = "linux"))]
     pub fn kill(&self, _deadline: Duration) -> Result<(), Error> {
-        Err(Error::Signal {
-            pid: self.pid,
-            source: io::ErrorKind::Unsupported.into(),
-        })
+        Err(Error::Signal { pid: self.pid, source: io::ErrorKind::Unsupported.into() })
     }
 }
 
@@ -160,10 +141,7 @@ fn start_ticks(pid: i32) -> Option<u64> {
 }
 
 fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id")
-        .unwrap_or_default()
-        .trim()
-        .to_owned()
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
 }
 
 #[cfg(test)]
@@ -173,26 +151,17 @@ mod tests {
 
     #[test]
     fn does_not_kill_another_process_that_reuses_the_pid() {
-        let mut child = command(&["sleep", "600"])
-            .spawn()
-            .expect("sleep is on every machine");
+        let mut child = command(&["sleep", "600"]).spawn().expect("sleep is on every machine");
         let pid = i32::try_from(child.id()).expect("a process number");
         let process = Process::of(pid).expect("it runs");
-        let other = Process {
-            start_ticks: process.start_ticks + 1,
-            ..process.clone()
-        };
+        let other = Process { start_ticks: process.start_ticks + 1, ..process.clone() };
 
-        other
-            .kill(Duration::from_secs(5))
-            .expect("a process that is not there is fine");
+        other.kill(Duration::from_secs(5)).expect("a process that is not there is fine");
         assert!(process.is_alive());
 
         process.kill(Duration::from_secs(5)).expect("it ends");
         assert!(!process.is_alive());
         child.wait().expect("it can be reaped");
-        process
-            .kill(Duration::from_secs(5))
-            .expect("ended before is fine");
+        process.kill(Duration::from_secs(5)).expect("ended before is fine");
     }
 }

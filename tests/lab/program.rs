@@ -41,10 +41,7 @@ pub enum Error {
         path: PathBuf,
     },
     #[error("failed to build {package}")]
-    Build {
-        package: String,
-        source: command::Error,
-    },
+    Build { package: String, source: command::Error },
 }
 
 /// A Go module of upstream binaries at one version.
@@ -63,18 +60,11 @@ impl Program {
     /// All modules of this checkout, sorted by name, then by version as text.
     pub fn all() -> Result<Vec<Self>, Error> {
         let directory = repository::root().join("tests/lab/programs");
-        let failed = |source| Error::File {
-            path: directory.clone(),
-            source,
-        };
+        let failed = |source| Error::File { path: directory.clone(), source };
         let mut programs = Vec::new();
         for entry in fs::read_dir(&directory).map_err(failed)? {
             let module = entry.map_err(failed)?.path();
-            let name = module
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned();
+            let name = module.file_name().unwrap_or_default().to_string_lossy().into_owned();
             if let Some((name, version)) = name.rsplit_once('-') {
                 programs.push(Self {
                     name: name.to_owned(),
@@ -95,10 +85,7 @@ impl Program {
         programs.retain(|program| program.name == name);
         if programs.is_empty() {
             let directory = repository::root().join("tests/lab/programs");
-            return Err(Error::Unknown {
-                name: name.to_owned(),
-                directory,
-            });
+            return Err(Error::Unknown { name: name.to_owned(), directory });
         }
         Ok(programs)
     }
@@ -126,7 +113,8 @@ impl Program {
         }))
     }
 
-    /// The directory of the binaries of exactly this version, which are installed first if necessary.
+    /// The directory of the binaries of exactly this version, which are installed first if
+    /// necessary.
     pub fn ensure(&self, home: &Home) -> Result<PathBuf, Error> {
         note::needs(&self.name);
         let directory = self.directory(home)?;
@@ -173,10 +161,7 @@ impl Program {
             .and_then(|_| go(&["go", "list", "-m", "-f", "{{.Dir}}"]));
         directory
             .map(|path| path.trim().into())
-            .map_err(|source| Error::Build {
-                package: module.to_owned(),
-                source,
-            })
+            .map_err(|source| Error::Build { package: module.to_owned(), source })
     }
 
     /// Downloads the upstream release if necessary, and returns whether this version is installed.
@@ -208,34 +193,23 @@ impl Program {
     }
 
     fn build(&self, home: &Home, package: &str, output: &Path) -> Result<(), Error> {
-        let ldflags = format!(
-            "-s -w {}",
-            self.beside("ldflags")?.unwrap_or_default().trim()
-        );
+        let ldflags = format!("-s -w {}", self.beside("ldflags")?.unwrap_or_default().trim());
         let flags = std::env::var("GOFLAGS").unwrap_or_default();
         // `-s -w` would discard the debug information anyway.
-        let gcflags = if home.inlines {
-            "all=-dwarf=false"
-        } else {
-            "all=-dwarf=false -l"
-        };
+        let gcflags = if home.inlines { "all=-dwarf=false" } else { "all=-dwarf=false -l" };
         let mut go = command(&["nice", "-n", "10", "go", "build"]);
         go.args(["-gcflags", gcflags, "-ldflags", &ldflags, "-o"]);
         go.arg(output).arg(package).current_dir(&self.module);
         // The compiler is too short-lived for garbage collection to matter.
         go.env("GOGC", "400");
         go.env("GOARCH", self.architecture.to_string());
-        go.env("CGO_ENABLED", "0").env(
-            "GOFLAGS",
-            format!("{flags} -trimpath -buildvcs=false").trim(),
-        );
+        go.env("CGO_ENABLED", "0")
+            .env("GOFLAGS", format!("{flags} -trimpath -buildvcs=false").trim());
         if let Some(toolchain) = self.beside("toolchain")? {
             go.env("GOTOOLCHAIN", toolchain.trim());
         }
-        command::long(&format!("building {package}"), &mut go).map_err(|source| Error::Build {
-            package: package.to_owned(),
-            source,
-        })?;
+        command::long(&format!("building {package}"), &mut go)
+            .map_err(|source| Error::Build { package: package.to_owned(), source })?;
         Ok(())
     }
 
@@ -244,9 +218,7 @@ impl Program {
         let text = self.read("go.mod")?;
         let packages = tools(&text);
         if packages.is_empty() {
-            Err(Error::NoTool {
-                path: self.module.join("go.mod"),
-            })
+            Err(Error::NoTool { path: self.module.join("go.mod") })
         } else {
             Ok(packages)
         }
@@ -254,11 +226,7 @@ impl Program {
 
     /// The content of an optional file of the module.
     fn beside(&self, file: &str) -> Result<Option<String>, Error> {
-        if self.module.join(file).exists() {
-            self.read(file).map(Some)
-        } else {
-            Ok(None)
-        }
+        if self.module.join(file).exists() { self.read(file).map(Some) } else { Ok(None) }
     }
 
     fn read(&self, file: &str) -> Result<String, Error> {
@@ -267,7 +235,8 @@ impl Program {
     }
 }
 
-/// Installs `binaries` from `package` (`name=version`, or several) if micromamba can, and returns their directory.
+/// Installs `binaries` from `package` (`name=version`, or several) if micromamba can, and returns
+/// their directory.
 pub(crate) fn from_conda_forge(
     home: &Home,
     package: &str,
@@ -301,8 +270,8 @@ fn install_prebuilt(
     })
 }
 
-/// Creates `directory` atomically from what `fill` writes, unless it exists or `fill` returns `false`. Returns whether it
-/// exists afterwards.
+/// Creates `directory` atomically from what `fill` writes, unless it exists or `fill` returns
+/// `false`. Returns whether it exists afterwards.
 fn install(
     home: &Home,
     lock: &str,
@@ -317,10 +286,7 @@ fn install(
         return Ok(true);
     }
     let unfinished = home.programs().join(format!("unfinished-{lock}"));
-    let failed = |source| Error::File {
-        path: unfinished.clone(),
-        source,
-    };
+    let failed = |source| Error::File { path: unfinished.clone(), source };
     match fs::remove_dir_all(&unfinished) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => return Err(failed(source)),
         _ => {}
@@ -353,14 +319,8 @@ fn tools(text: &str) -> Vec<String> {
 fn binary(package: &str) -> &str {
     let mut parts = package.rsplit('/');
     let last = parts.next().unwrap_or(package);
-    let is_major = last
-        .strip_prefix('v')
-        .is_some_and(|digits| digits.parse::<u32>().is_ok());
-    match if is_major {
-        parts.next().unwrap_or(last)
-    } else {
-        last
-    } {
+    let is_major = last.strip_prefix('v').is_some_and(|digits| digits.parse::<u32>().is_ok());
+    match if is_major { parts.next().unwrap_or(last) } else { last } {
         "server" => "etcd",
         name => name,
     }
@@ -372,11 +332,9 @@ mod tests {
 
     #[test]
     fn reads_tools_in_both_forms() {
-        let text = "module m\n\ntool (\n\ta/etcdctl/v3\n\ta/server/v3\n)\n\ntool b/cmd/step-ca\n\nrequire (\n\tx v1\n)\n";
-        assert_eq!(
-            tools(text),
-            ["a/etcdctl/v3", "a/server/v3", "b/cmd/step-ca"]
-        );
+        let text = "module m\n\ntool (\n\ta/etcdctl/v3\n\ta/server/v3\n)\n\ntool b/cmd/step-ca\n\n\
+                    require (\n\tx v1\n)\n";
+        assert_eq!(tools(text), ["a/etcdctl/v3", "a/server/v3", "b/cmd/step-ca"]);
     }
 
     #[test]

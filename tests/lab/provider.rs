@@ -75,7 +75,8 @@ impl Provider {
         Self::install(home, &built, &helper)
     }
 
-    /// The same with a helper for every architecture. It installs the cross toolchain, and the first build takes minutes.
+    /// The same with a helper for every architecture. It installs the cross toolchain, and the
+    /// first build takes minutes.
     pub fn with_all_helpers(home: &Home) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
         // Cargo would mistake the sources of another checkout for unchanged ones.
@@ -91,7 +92,8 @@ impl Provider {
         Self::install(home, &workspace::provider_with(&helpers)?, &helpers[0])
     }
 
-    /// [`Self::ensure`], optimised like a release, which takes much longer to build. It embeds only this machine's helper.
+    /// [`Self::ensure`], optimised like a release, which takes much longer to build. It embeds only
+    /// this machine's helper.
     pub fn released(home: &Home) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
         let helpers = [workspace::released_helper(Architecture::NATIVE)?];
@@ -111,46 +113,32 @@ impl Provider {
                 .and_then(|bytes| fs::write(checksum, hex::encode(Sha256::digest(bytes))))
                 .and_then(|()| fs::copy(helper, &unfinished))
                 .and_then(|_| fs::rename(&unfinished, &copy))
-                .map_err(|source| Error::File {
-                    path: helper.to_owned(),
-                    source,
-                })?;
+                .map_err(|source| Error::File { path: helper.to_owned(), source })?;
         }
-        Ok(Self {
-            helper: copy,
-            ..provider
-        })
+        Ok(Self { helper: copy, ..provider })
     }
 
     /// Copies the helper into the cache of a host.
     pub fn preload_helper(&self, host: &Host) -> Result<(), Error> {
         let cache = host.root_directory().join("opt/etcd-node/cache");
         let copy = || {
-            let directory = cache.join(fs::read_to_string(
-                self.helper.with_extension(CHECKSUM_EXTENSION),
-            )?);
+            let directory =
+                cache.join(fs::read_to_string(self.helper.with_extension(CHECKSUM_EXTENSION))?);
             fs::create_dir_all(&directory)?;
             fs::copy(&self.helper, directory.join(workspace::HELPER))
         };
-        copy().map(drop).map_err(|source| Error::File {
-            path: cache,
-            source,
-        })
+        copy().map(drop).map_err(|source| Error::File { path: cache, source })
     }
 
     /// Passes this provider to a test process.
     pub(crate) fn export(&self, command: &mut Command) {
-        command
-            .env(HELPER_VARIABLE, &self.helper)
-            .env(PROVIDER_VARIABLE, &self.binary);
+        command.env(HELPER_VARIABLE, &self.helper).env(PROVIDER_VARIABLE, &self.binary);
     }
 
     /// The provider that the runner passed to this test process.
     pub fn exported() -> Option<Self> {
         let binary = PathBuf::from(std::env::var_os(PROVIDER_VARIABLE)?);
-        let mut configs = binary
-            .ancestors()
-            .map(|directory| directory.join(CLI_CONFIG));
+        let mut configs = binary.ancestors().map(|directory| directory.join(CLI_CONFIG));
         Some(Self {
             cli_config: configs.find(|path| path.is_file())?,
             helper: std::env::var_os(HELPER_VARIABLE)?.into(),
@@ -194,9 +182,7 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
     content.update(fs::read(built).map_err(failed(built))?);
     // The files contain the mirror's path, so the hash includes it.
     content.update(cli_config(Path::new(""), &home.upstream_providers()));
-    let mirror = home
-        .providers()
-        .join(&hex::encode(content.finalize())[..16]);
+    let mirror = home.providers().join(&hex::encode(content.finalize())[..16]);
     let version = env!("CARGO_PKG_VERSION");
     let place = |mirror: &Path, registry: &str| {
         mirror
@@ -228,10 +214,7 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
     }
     for registry in REGISTRIES {
         let path = place(&unfinished, registry);
-        home::make_directory(
-            path.parent()
-                .expect("the binary lies in its platform's directory"),
-        )?;
+        home::make_directory(path.parent().expect("the binary lies in its platform's directory"))?;
         fs::copy(built, &path).map_err(failed(&path))?;
     }
     let config = unfinished.join(CLI_CONFIG);
@@ -255,9 +238,9 @@ fn cli_config(mirror: &Path, upstream: &Path) -> String {
     let ours = named(&[SOURCE]);
     let others = named(&upstream::SOURCES);
     format!(
-        "provider_installation {{\n  filesystem_mirror {{\n    path    = \"{}\"\n    include = [{ours}]\n  }}\n  \
-         filesystem_mirror {{\n    path    = \"{}\"\n    include = [{others}]\n  }}\n  \
-         direct {{\n    exclude = [{ours}, {others}]\n  }}\n}}\n",
+        "provider_installation {{\n  filesystem_mirror {{\n    path    = \"{}\"\n    include = \
+         [{ours}]\n  }}\n  filesystem_mirror {{\n    path    = \"{}\"\n    include = [{others}]\n  \
+         }}\n  direct {{\n    exclude = [{ours}, {others}]\n  }}\n}}\n",
         mirror.display(),
         upstream.display(),
     )
@@ -266,18 +249,12 @@ fn cli_config(mirror: &Path, upstream: &Path) -> String {
 /// Removes all but the newest built providers.
 fn prune(providers: &Path) -> Result<(), Error> {
     home::make_directory(providers)?;
-    let failed = |source| Error::File {
-        path: providers.to_owned(),
-        source,
-    };
+    let failed = |source| Error::File { path: providers.to_owned(), source };
     let mut built: Vec<(SystemTime, PathBuf)> = Vec::new();
     for entry in fs::read_dir(providers).map_err(failed)? {
         let entry = entry.map_err(failed)?;
         built.push((
-            entry
-                .metadata()
-                .and_then(|data| data.modified())
-                .map_err(failed)?,
+            entry.metadata().and_then(|data| data.modified()).map_err(failed)?,
             entry.path(),
         ));
     }
@@ -304,10 +281,7 @@ pub fn forget_lock(directory: &Path) -> Result<(), Error> {
 /// Does so for every Terragrunt unit below `directory`.
 pub fn forget_locks_below(directory: &Path) -> Result<(), Error> {
     forget_lock(directory)?;
-    let failed = |source| Error::File {
-        path: directory.to_owned(),
-        source,
-    };
+    let failed = |source| Error::File { path: directory.to_owned(), source };
     for entry in fs::read_dir(directory).map_err(failed)? {
         let entry = entry.map_err(failed)?;
         // A cache holds symlinks to other directories, including providers. The entry's type does
@@ -356,8 +330,10 @@ mod tests {
 
     #[test]
     fn forgets_our_lock_and_no_other() {
-        let other = "provider \"registry.opentofu.org/x/other\" {\n  version = \"1.0.0\"\n  hashes = [\n    \"h1:a\",\n  ]\n}\n";
-        let ours = "provider \"registry.opentofu.org/etcd-fleet/etcd\" {\n  version = \"0.1.0\"\n  hashes = [\n    \"h1:b\",\n  ]\n}\n";
+        let other = "provider \"registry.opentofu.org/x/other\" {\n  version = \"1.0.0\"\n  \
+                     hashes = [\n    \"h1:a\",\n  ]\n}\n";
+        let ours = "provider \"registry.opentofu.org/etcd-fleet/etcd\" {\n  version = \"0.1.0\"\n  \
+             hashes = [\n    \"h1:b\",\n  ]\n}\n";
         assert_eq!(
             without_our_lock(&format!("# head\n\n{ours}\n{other}")),
             format!("# head\n\n\n{other}")

@@ -22,10 +22,7 @@ pub enum Error {
     File { path: PathBuf, source: io::Error },
     /// The record is malformed.
     #[error("failed to read the record {}", path.display())]
-    Parse {
-        path: PathBuf,
-        source: serde_json::Error,
-    },
+    Parse { path: PathBuf, source: serde_json::Error },
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -41,13 +38,7 @@ pub(crate) struct Record {
 
 impl Record {
     pub(crate) fn new(owner: Option<Process>, maker: Option<Process>) -> Self {
-        Self {
-            format: FORMAT,
-            owner,
-            maker,
-            network: None,
-            hosts: Vec::new(),
-        }
+        Self { format: FORMAT, owner, maker, network: None, hosts: Vec::new() }
     }
 
     /// The record in `directory`; `None` if there is none.
@@ -64,26 +55,18 @@ impl Record {
 
     pub(crate) fn save(&self, directory: &Path) -> Result<(), Error> {
         let path = directory.join(FILE);
-        let text = serde_json::to_vec_pretty(self).map_err(|source| Error::Parse {
-            path: path.clone(),
-            source,
-        })?;
+        let text = serde_json::to_vec_pretty(self)
+            .map_err(|source| Error::Parse { path: path.clone(), source })?;
         write_whole(&path, &text)
     }
 
     /// Removes `directory`, starting with its record. The next cleanup removes any directory
     /// without one.
     pub(crate) fn remove(directory: &Path) -> Result<(), Error> {
-        for result in [
-            fs::remove_file(directory.join(FILE)),
-            fs::remove_dir_all(directory),
-        ] {
+        for result in [fs::remove_file(directory.join(FILE)), fs::remove_dir_all(directory)] {
             match result {
                 Err(source) if source.kind() != io::ErrorKind::NotFound => {
-                    return Err(Error::File {
-                        path: directory.to_owned(),
-                        source,
-                    });
+                    return Err(Error::File { path: directory.to_owned(), source });
                 }
                 _ => {}
             }
@@ -93,10 +76,7 @@ impl Record {
 
     /// Whether the process that the lab depends on has exited.
     pub(crate) fn is_leftover(&self) -> bool {
-        [&self.owner, &self.maker]
-            .into_iter()
-            .flatten()
-            .any(|process| !process.is_alive())
+        [&self.owner, &self.maker].into_iter().flatten().any(|process| !process.is_alive())
     }
 }
 
@@ -105,8 +85,5 @@ pub(crate) fn write_whole(path: &Path, content: &[u8]) -> Result<(), Error> {
     let new = path.with_extension("new");
     fs::write(&new, content)
         .and_then(|()| fs::rename(&new, path))
-        .map_err(|source| Error::File {
-            path: path.to_owned(),
-            source,
-        })
+        .map_err(|source| Error::File { path: path.to_owned(), source })
 }

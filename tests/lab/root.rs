@@ -23,10 +23,7 @@ pub enum Error {
     Overlay(#[from] overlay::Error),
     /// A command that modifies the root failed.
     #[error("{step}")]
-    Run {
-        step: &'static str,
-        source: command::Error,
-    },
+    Run { step: &'static str, source: command::Error },
     #[error("failed to write {}", path.display())]
     Write { path: PathBuf, source: io::Error },
 }
@@ -54,21 +51,13 @@ pub(crate) fn create(home: &Home, options: &Options<'_>) -> Result<(), Error> {
     identity(&root, options)?;
     login(&root, options)?;
     if root.join("etc/cloud/cloud.cfg.d").is_dir() {
-        // cloud-init must never probe a metadata service, and runs only once a test has seeded and enabled it.
-        write(
-            &root,
-            "etc/cloud/cloud.cfg.d/99-lab.cfg",
-            0o644,
-            "datasource_list: [NoCloud]\n",
-        )?;
+        // cloud-init must never probe a metadata service, and runs only once a test has seeded and
+        // enabled it.
+        write(&root, "etc/cloud/cloud.cfg.d/99-lab.cfg", 0o644, "datasource_list: [NoCloud]\n")?;
         write(&root, "etc/cloud/cloud-init.disabled", 0o644, "")?;
     }
     for package in &options.spec.without_packages {
-        inside(
-            &root,
-            "remove a package",
-            &["dpkg", "--purge", "--force-depends", package],
-        )?;
+        inside(&root, "remove a package", &["dpkg", "--purge", "--force-depends", package])?;
     }
     Ok(())
 }
@@ -87,8 +76,8 @@ fn network(root: &Path, options: &Options<'_>) -> Result<(), Error> {
         "etc/systemd/network/10-lab.network",
         0o644,
         &format!(
-            "[Match]\nName=host0\n\n[Network]\nLinkLocalAddressing={link_local}\nIPv6AcceptRA=no\nLLMNR=no\n\n\
-             [Address]\nAddress={address}/{length}\n{detection}"
+            "[Match]\nName=host0\n\n[Network]\nLinkLocalAddressing={link_local}\nIPv6AcceptRA=no\n\
+             LLMNR=no\n\n[Address]\nAddress={address}/{length}\n{detection}"
         ),
     )?;
     if options.spec.is_noexec && options.spec.release == Release::Trixie {
@@ -101,17 +90,10 @@ fn network(root: &Path, options: &Options<'_>) -> Result<(), Error> {
 
 fn identity(root: &Path, options: &Options<'_>) -> Result<(), Error> {
     // By default systemd derives it from the hardware, which all hosts share.
-    let random = fs::read_to_string(RANDOM_UUID).map_err(|source| Error::Write {
-        path: PathBuf::from(RANDOM_UUID),
-        source,
-    })?;
+    let random = fs::read_to_string(RANDOM_UUID)
+        .map_err(|source| Error::Write { path: PathBuf::from(RANDOM_UUID), source })?;
     write(root, "etc/machine-id", 0o444, &random.replace('-', ""))?;
-    write(
-        root,
-        "etc/hostname",
-        0o644,
-        &format!("{}\n", options.host_name),
-    )?;
+    write(root, "etc/hostname", 0o644, &format!("{}\n", options.host_name))?;
     write(
         root,
         "etc/hosts",
@@ -123,26 +105,9 @@ fn identity(root: &Path, options: &Options<'_>) -> Result<(), Error> {
         ),
     )?;
     write(root, MARKER.trim_start_matches('/'), 0o644, options.marker)?;
-    let key = root
-        .join("etc/ssh/ssh_host_ed25519_key")
-        .display()
-        .to_string();
-    run(&[
-        "ssh-keygen",
-        "-q",
-        "-t",
-        "ed25519",
-        "-N",
-        "",
-        "-C",
-        options.host_name,
-        "-f",
-        &key,
-    ])
-    .map_err(|source| Error::Run {
-        step: "generate the host key",
-        source,
-    })?;
+    let key = root.join("etc/ssh/ssh_host_ed25519_key").display().to_string();
+    run(&["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", options.host_name, "-f", &key])
+        .map_err(|source| Error::Run { step: "generate the host key", source })?;
     Ok(())
 }
 
@@ -150,36 +115,16 @@ fn login(root: &Path, options: &Options<'_>) -> Result<(), Error> {
     let access = &options.spec.access;
     let user = access.user();
     if *access != Access::Root {
-        inside(
-            root,
-            "add the user",
-            &["useradd", "--create-home", "--shell", "/bin/bash", user],
-        )?;
+        inside(root, "add the user", &["useradd", "--create-home", "--shell", "/bin/bash", user])?;
     }
-    let home = if *access == Access::Root {
-        "root".to_owned()
-    } else {
-        format!("home/{user}")
-    };
+    let home = if *access == Access::Root { "root".to_owned() } else { format!("home/{user}") };
     let ssh = root.join(&home).join(".ssh");
-    fs::create_dir_all(&ssh).map_err(|source| Error::Write {
-        path: ssh.clone(),
-        source,
-    })?;
+    fs::create_dir_all(&ssh).map_err(|source| Error::Write { path: ssh.clone(), source })?;
     fs::set_permissions(&ssh, Permissions::from_mode(0o700))
         .map_err(|source| Error::Write { path: ssh, source })?;
-    write(
-        root,
-        &format!("{home}/.ssh/authorized_keys"),
-        0o600,
-        options.public_key,
-    )?;
+    write(root, &format!("{home}/.ssh/authorized_keys"), 0o600, options.public_key)?;
     let owner = format!("{user}:{user}");
-    inside(
-        root,
-        "authorize the user's key",
-        &["chown", "-R", &owner, &format!("/{home}/.ssh")],
-    )?;
+    inside(root, "authorize the user's key", &["chown", "-R", &owner, &format!("/{home}/.ssh")])?;
     match access {
         Access::Root | Access::WithoutSudo(_) => {}
         Access::Sudo(_) => {
@@ -191,12 +136,7 @@ fn login(root: &Path, options: &Options<'_>) -> Result<(), Error> {
             )?;
         }
         Access::SudoWithPassword(_) => {
-            write(
-                root,
-                "etc/sudoers.d/lab",
-                0o440,
-                &format!("{user} ALL=(ALL:ALL) ALL\n"),
-            )?;
+            write(root, "etc/sudoers.d/lab", 0o440, &format!("{user} ALL=(ALL:ALL) ALL\n"))?;
             set_password(root, user, options)?;
         }
     }
@@ -216,10 +156,8 @@ fn set_password(root: &Path, user: &str, options: &Options<'_>) -> Result<(), Er
     let input = fs::File::open(&line).map_err(failed(&line))?;
     fs::remove_file(&line).map_err(failed(&line))?;
     let mut chpasswd = command::command(&["chroot", &root.display().to_string(), "chpasswd"]);
-    command::output(chpasswd.stdin(input)).map_err(|source| Error::Run {
-        step: "set the password",
-        source,
-    })?;
+    command::output(chpasswd.stdin(input))
+        .map_err(|source| Error::Run { step: "set the password", source })?;
     Ok(())
 }
 
@@ -227,27 +165,20 @@ fn inside(root: &Path, step: &'static str, argv: &[&str]) -> Result<(), Error> {
     let root = root.display().to_string();
     let mut whole = vec!["chroot", &root];
     whole.extend(argv);
-    run(&whole)
-        .map(drop)
-        .map_err(|source| Error::Run { step, source })
+    run(&whole).map(drop).map_err(|source| Error::Run { step, source })
 }
 
 fn write(root: &Path, path: &str, mode: u32, text: &str) -> Result<(), Error> {
     let file = root.join(path);
     let parent = file.parent().expect("a file in the root has a directory");
-    fs::create_dir_all(parent).map_err(|source| Error::Write {
-        path: parent.to_owned(),
-        source,
-    })?;
+    fs::create_dir_all(parent)
+        .map_err(|source| Error::Write { path: parent.to_owned(), source })?;
     write_file(&file, mode, text)
 }
 
 /// Writes a file that is never readable by other users.
 pub(crate) fn write_file(path: &Path, mode: u32, text: &str) -> Result<(), Error> {
-    let failed = |source| Error::Write {
-        path: path.to_owned(),
-        source,
-    };
+    let failed = |source| Error::Write { path: path.to_owned(), source };
     let mut file = OpenOptions::new()
         .create(true)
         .write(true)
@@ -255,7 +186,6 @@ pub(crate) fn write_file(path: &Path, mode: u32, text: &str) -> Result<(), Error
         .mode(mode)
         .open(path)
         .map_err(failed)?;
-    file.set_permissions(Permissions::from_mode(mode))
-        .map_err(failed)?;
+    file.set_permissions(Permissions::from_mode(mode)).map_err(failed)?;
     file.write_all(text.as_bytes()).map_err(failed)
 }

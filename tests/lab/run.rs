@@ -60,7 +60,11 @@ pub enum Error {
     Times(#[from] times::Error),
     #[error("the build printed {0} warnings of Clippy or the compiler")]
     Warnings(usize),
-    #[error("{} is outdated. `cargo lab test --record NAME` adds or updates a row:\n  {}", tier::FILE, .0.join("\n  "))]
+    #[error(
+        "{} is outdated. `cargo lab test --record NAME` adds or updates a row:\n  {}",
+        tier::FILE,
+        .0.join("\n  ")
+    )]
     Table(Vec<String>),
 }
 
@@ -79,11 +83,7 @@ pub struct Report {
 impl Report {
     /// Whether nothing failed.
     pub fn has_passed(&self) -> bool {
-        self.failure.is_none()
-            && self
-                .tests
-                .iter()
-                .all(|test| test.verdict != Verdict::Failed)
+        self.failure.is_none() && self.tests.iter().all(|test| test.verdict != Verdict::Failed)
     }
 }
 
@@ -97,27 +97,18 @@ pub struct Outcome {
     pub omitted: Vec<String>,
 }
 
-/// Checks the prerequisites, and runs the stages. One that fails does not stop the others, except that no test runs if
-/// the build fails.
+/// Checks the prerequisites, and runs the stages. One that fails does not stop the others, except
+/// that no test runs if the build fails.
 pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Result<Outcome, Error> {
     let has_tests = stages.iter().any(|stage| *stage >= Stage::Tests);
     let order = Order::new(home, selection)?;
     let mut rows: Vec<&String> = selection.rows().filter(|_| has_tests).collect();
     order.sort(&mut rows, ToString::to_string);
-    let needs: Vec<&String> = rows
-        .iter()
-        .flat_map(|row| selection.table.needs(row))
-        .collect();
+    let needs: Vec<&String> = rows.iter().flat_map(|row| selection.table.needs(row)).collect();
     let preflight = Preflight::check(home, &needs, stages.contains(&Stage::Format))?;
-    let needs_peers = stages
-        .iter()
-        .any(|stage| matches!(stage, Stage::Real | Stage::Scenarios));
+    let needs_peers = stages.iter().any(|stage| matches!(stage, Stage::Real | Stage::Scenarios));
     rows.retain(|row| {
-        needs_peers
-            && selection
-                .table
-                .needs(row)
-                .all(|need| preflight.lacks(need).is_none())
+        needs_peers && selection.table.needs(row).all(|need| preflight.lacks(need).is_none())
     });
     let available = rows.iter().flat_map(|row| selection.table.needs(row));
     let run = Run {
@@ -134,12 +125,7 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Result<Outco
         let started = Instant::now();
         let mut tests = Vec::new();
         let failure = run.stage(stage, &mut tests).err();
-        Report {
-            stage,
-            time: started.elapsed(),
-            tests,
-            failure,
-        }
+        Report { stage, time: started.elapsed(), tests, failure }
     };
     let is_over = AtomicBool::new(false);
     let is_stopped = || is_over.load(Ordering::Relaxed) || selection.is_out_of_time();
@@ -207,8 +193,9 @@ impl Run<'_> {
 
     fn format(&self) -> Result<(), Error> {
         // Most scripts are fragments without a shebang, so the dialect is given.
-        const SCRIPT: &str = "find .ci/run src tests examples terragrunt-examples -type f \\( -name '*.sh' -o -path .ci/run \\) \
-            -not -path '*/.terra*' -exec shellcheck --external-sources --shell=bash --severity=warning {} +";
+        const SCRIPT: &str = "find .ci/run src tests examples terragrunt-examples -type f \\( \
+                              -name '*.sh' -o -path .ci/run \\) -not -path '*/.terra*' -exec \
+                              shellcheck --external-sources --shell=bash --severity=warning {} +";
         let mut format = workspace::cargo()?;
         format.args(["fmt", "--all", "--check", "--", "-l"]);
         suite::check(command::shown(&format), format)?;
@@ -231,9 +218,7 @@ impl Run<'_> {
         if let Some(journal) = &self.selection.journal
             && self.selection.filters().is_empty()
         {
-            journal
-                .record(Mark::Listed, "", &names)
-                .map_err(suite::Error::from)?;
+            journal.record(Mark::Listed, "", &names).map_err(suite::Error::from)?;
         }
         Ok(self.built.get_or_init(|| Build { programs, names }))
     }
@@ -246,10 +231,8 @@ impl Run<'_> {
         if self.selection.is_recording || self.selection.prefixes().is_some() {
             return Ok(());
         }
-        let separate: Vec<String> = suite::list(&build.programs.with_peers)?
-            .iter()
-            .map(Test::name)
-            .collect();
+        let separate: Vec<String> =
+            suite::list(&build.programs.with_peers)?.iter().map(Test::name).collect();
         table_is_current(self.selection.table.mismatches(&build.names, &separate))
     }
 
@@ -266,16 +249,10 @@ impl Run<'_> {
             if !is_chosen(test) || !self.selection.includes(&name) {
                 return false;
             }
-            let lack = self
-                .selection
-                .table
-                .needs(&name)
-                .find_map(|need| self.preflight.lacks(need));
-            let reason = lack.or_else(|| {
-                self.selection
-                    .is_out_of_time()
-                    .then_some(suite::OUT_OF_TIME)
-            });
+            let lack =
+                self.selection.table.needs(&name).find_map(|need| self.preflight.lacks(need));
+            let reason =
+                lack.or_else(|| self.selection.is_out_of_time().then_some(suite::OUT_OF_TIME));
             finished.extend(reason.map(|reason| Finished::not_run(name, reason)));
             reason.is_none()
         });
@@ -298,9 +275,8 @@ impl Run<'_> {
             optimised = workspace::optimised_tests(SIMULATION)?;
             tests = self.runnable(&optimised, |test| self.is_seeds(test), finished)?;
         }
-        let pool = self.pool(NonZero::<usize>::MIN, &|command| {
-            command::with_lowest_priority(&command)
-        })?;
+        let pool =
+            self.pool(NonZero::<usize>::MIN, &|command| command::with_lowest_priority(&command))?;
         finished.extend(pool.run(&tests)?);
         Ok(())
     }
@@ -312,23 +288,14 @@ impl Run<'_> {
     ) -> Result<Pool<'a>, Error> {
         let logs = self.home.test_logs();
         home::make_directory(&logs)?;
-        Ok(Pool {
-            selection: self.selection,
-            installer: &self.installer,
-            workers,
-            logs,
-            prepare,
-        })
+        Ok(Pool { selection: self.selection, installer: &self.installer, workers, logs, prepare })
     }
 
     /// Runs the tests that need neither upstream binaries nor hosts.
     fn standalone(&self, finished: &mut Vec<Finished>) -> Result<(), Error> {
         let build = self.built()?;
-        let root = self
-            .preflight
-            .can_boot_hosts()
-            .then(|| Pristine::ensure(self.home))
-            .transpose()?;
+        let root =
+            self.preflight.can_boot_hosts().then(|| Pristine::ensure(self.home)).transpose()?;
         let prepare = |command: Command| match &root {
             Some(root) => root.inside(&command),
             None => command,
@@ -344,7 +311,8 @@ impl Run<'_> {
         Ok(result?)
     }
 
-    /// Runs tests on this machine, where hosts can be booted, with upstream binaries and the built provider.
+    /// Runs tests on this machine, where hosts can be booted, with upstream binaries and the built
+    /// provider.
     fn with_peers(&self, finished: &mut Vec<Finished>) -> Result<(), Error> {
         let (home, built) = (self.home, &self.built()?.programs);
         let mut tests = self.runnable(&built.with_peers, |_| true, finished)?;
@@ -367,31 +335,22 @@ impl Run<'_> {
             Provider::install(home, &built.provider, &built.helper)?
         };
         let needs_arm64 = tests.iter().any(|test| test.name().contains(ARM64));
-        let with_all_helpers = needs_arm64
-            .then(|| Provider::with_all_helpers(home))
-            .transpose()?;
+        let with_all_helpers = needs_arm64.then(|| Provider::with_all_helpers(home)).transpose()?;
         let prepare = |mut command: Command| {
-            let is_arm64 = command
-                .get_args()
-                .any(|argument| argument.to_string_lossy().contains(ARM64));
+            let is_arm64 =
+                command.get_args().any(|argument| argument.to_string_lossy().contains(ARM64));
             let chosen = with_all_helpers.as_ref().filter(|_| is_arm64);
             chosen.unwrap_or(&provider).export(&mut command);
             command
         };
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         progress::log(&format!("{} tests", tests.len()));
-        finished.extend(
-            self.pool(cores.saturating_mul(WORKERS_PER_CORE), &prepare)?
-                .run(&tests)?,
-        );
+        finished.extend(self.pool(cores.saturating_mul(WORKERS_PER_CORE), &prepare)?.run(&tests)?);
         if self.preflight.can_boot_hosts() {
             // A test that failed or timed out has left its hosts.
             lab::sweep(home)?;
         }
-        let used: BTreeMap<_, _> = finished
-            .iter()
-            .map(|test| (&test.name, &test.needs))
-            .collect();
+        let used: BTreeMap<_, _> = finished.iter().map(|test| (&test.name, &test.needs)).collect();
         let unrecorded = used.into_iter().filter(|_| !self.selection.is_recording);
         table_is_current(
             unrecorded
@@ -402,9 +361,5 @@ impl Run<'_> {
 }
 
 fn table_is_current(mismatches: Vec<String>) -> Result<(), Error> {
-    if mismatches.is_empty() {
-        Ok(())
-    } else {
-        Err(Error::Table(mismatches))
-    }
+    if mismatches.is_empty() { Ok(()) } else { Err(Error::Table(mismatches)) }
 }

@@ -23,11 +23,7 @@ pub struct Spec {
 impl Spec {
     /// A lab of `hosts` that is tied to this process.
     pub fn ephemeral(name: &str, hosts: Vec<HostSpec>) -> Self {
-        Self {
-            name: name.to_owned(),
-            hosts,
-            is_ephemeral: true,
-        }
+        Self { name: name.to_owned(), hosts, is_ephemeral: true }
     }
 }
 
@@ -97,10 +93,7 @@ impl HostSpec {
     /// The same host with an IPv6 address only.
     #[must_use]
     pub fn v6(self) -> Self {
-        Self {
-            family: Family::V6,
-            ..self
-        }
+        Self { family: Family::V6, ..self }
     }
 
     /// The same host with another login.
@@ -113,18 +106,12 @@ impl HostSpec {
     #[must_use]
     pub fn with_packages(self, packages: &[&str]) -> Self {
         let with_packages = packages.iter().map(|name| (*name).to_owned()).collect();
-        Self {
-            with_packages,
-            ..self
-        }
+        Self { with_packages, ..self }
     }
 
     /// The same host with a dedicated disk for `/var`.
     #[must_use]
     pub fn disk(self, bytes: u64) -> Self {
-        Self {
-            disk_bytes: Some(bytes),
-            ..self
-        }
+        Self { disk_bytes: Some(bytes), ..self }
     }
 }

@@ -20,25 +20,14 @@ pub enum Stage {
 
 impl Stage {
     /// The stages of `cargo lab test`.
-    pub const ALL: [Self; 5] = [
-        Self::Format,
-        Self::Build,
-        Self::Lint,
-        Self::Tests,
-        Self::Real,
-    ];
+    pub const ALL: [Self; 5] = [Self::Format, Self::Build, Self::Lint, Self::Tests, Self::Real];
 
     /// The stages of `cargo lab soak`.
     pub const SOAK: [Self; 2] = [Self::Seeds, Self::Scenarios];
 
     /// The stages of `cargo lab soak --gate`.
-    pub const GATE: [Self; 5] = [
-        Self::Format,
-        Self::Build,
-        Self::Lint,
-        Self::Seeds,
-        Self::Scenarios,
-    ];
+    pub const GATE: [Self; 5] =
+        [Self::Format, Self::Build, Self::Lint, Self::Seeds, Self::Scenarios];
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
@@ -53,8 +42,8 @@ impl Stage {
         }
     }
 
-    /// Splits command line arguments into stages of `all` and filters for test names. If no stage is named, all run; with
-    /// filters, only those that have tests.
+    /// Splits command line arguments into stages of `all` and filters for test names. If no stage
+    /// is named, all run; with filters, only those that have tests.
     pub fn choose(all: &[Self], arguments: &[String]) -> (Vec<Self>, Vec<String>) {
         let is_named = |stage: &Self, argument: &String| {
             // `stories` is the deprecated name.
@@ -85,22 +74,10 @@ mod tests {
     fn an_argument_is_a_stage_or_a_filter() {
         use Stage::{Build, Lint, Real, Scenarios, Tests};
         assert_eq!(choose(&Stage::ALL, &[]), (Stage::ALL.into(), vec![]));
-        assert_eq!(
-            choose(&Stage::ALL, &["real", "lint"]),
-            (vec![Lint, Real], vec![])
-        );
+        assert_eq!(choose(&Stage::ALL, &["real", "lint"]), (vec![Lint, Real], vec![]));
         let drift = vec!["drift".to_owned()];
-        assert_eq!(
-            choose(&Stage::ALL, &["tests", "drift"]),
-            (vec![Tests], drift.clone())
-        );
-        assert_eq!(
-            choose(&Stage::ALL, &["drift"]),
-            (vec![Build, Tests, Real], drift)
-        );
-        assert_eq!(
-            choose(&Stage::SOAK, &["stories"]),
-            (vec![Scenarios], vec![])
-        );
+        assert_eq!(choose(&Stage::ALL, &["tests", "drift"]), (vec![Tests], drift.clone()));
+        assert_eq!(choose(&Stage::ALL, &["drift"]), (vec![Build, Tests, Real], drift));
+        assert_eq!(choose(&Stage::SOAK, &["stories"]), (vec![Scenarios], vec![]));
     }
 }

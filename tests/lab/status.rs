@@ -66,11 +66,7 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
         crate::say!("no lab is running (`cargo lab up` creates one)");
     }
     for lab in &status.labs {
-        crate::say!(
-            "lab {} on {}",
-            lab.name,
-            lab.bridge.as_deref().unwrap_or("no bridge")
-        );
+        crate::say!("lab {} on {}", lab.name, lab.bridge.as_deref().unwrap_or("no bridge"));
         show(&lab.hosts);
     }
     Ok(ExitCode::SUCCESS)
@@ -99,20 +95,14 @@ fn programs(home: &Home) -> Result<BTreeMap<String, BTreeMap<String, PathBuf>>, 
     for program in Program::all()? {
         let binaries = program.directory(home)?.join("bin");
         if binaries.is_dir() {
-            built
-                .entry(program.name)
-                .or_default()
-                .insert(program.version, binaries);
+            built.entry(program.name).or_default().insert(program.version, binaries);
         }
     }
     Ok(built)
 }
 
 fn lab_status(lab: &Lab) -> LabStatus {
-    let gateway = |family| {
-        lab.network()
-            .map(|network| network.gateway(family).to_string())
-    };
+    let gateway = |family| lab.network().map(|network| network.gateway(family).to_string());
     LabStatus {
         name: lab.name().to_owned(),
         directory: lab.directory().to_owned(),

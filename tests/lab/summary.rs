@@ -40,19 +40,12 @@ pub(crate) fn print(
         let name = report.stage.name();
         let last = previous.get(name).filter(|_| !is_filtered);
         let last = last.map_or_else(String::new, |time| format!("{} s", time.as_secs()));
-        say!(
-            "{name:<10} {:>5} s {last:>9}  {}",
-            report.time.as_secs(),
-            result(report)
-        );
+        say!("{name:<10} {:>5} s {last:>9}  {}", report.time.as_secs(), result(report));
         if report.has_passed() && !is_filtered {
             measured.insert(name.to_owned(), report.time);
         }
     }
-    say!(
-        "all durations: {}\n",
-        times::update(home, measured)?.display()
-    );
+    say!("all durations: {}\n", times::update(home, measured)?.display());
     print_left_out(selection, outcome, &tests);
     let (mut passed, mut flaky, mut failed, mut skipped) = (0, 0, 0, 0);
     for Finished { name, verdict, .. } in &tests {
@@ -76,10 +69,7 @@ pub(crate) fn print(
             }
         }
     }
-    say!(
-        "{} passed, {failed} failed, {skipped} skipped",
-        passed + flaky
-    );
+    say!("{} passed, {failed} failed, {skipped} skipped", passed + flaky);
     let is_first_and_skipped = |test: &&Finished| {
         matches!(test.verdict, Verdict::Skipped(_))
             && selection.table.tier(&test.name) == Tier::First
@@ -92,7 +82,8 @@ pub(crate) fn print(
         say!("FAILED: {}", failed.join(", "));
     } else if let Some(filter) = unmatched {
         say!(
-            "FAILED: no stage or test matches {filter:?}. Tests in a `soak` module run with `cargo lab soak`, all others with `cargo lab test`."
+            "FAILED: no stage or test matches {filter:?}. Tests in a `soak` module run with \
+             `cargo lab soak`, all others with `cargo lab test`."
         );
     } else if preflight::is_ci() && tests.iter().any(is_first_and_skipped) {
         say!("FAILED: with CI=true, no test of the first tier may be skipped");
@@ -110,16 +101,8 @@ fn print_left_out(selection: &Selection, outcome: &Outcome, tests: &[&Finished])
     for test in tests {
         if let Verdict::NotRun(reason) = &test.verdict {
             // The tests below a prefix share one line.
-            let row = selection
-                .table
-                .find(&test.name)
-                .map_or(&test.name, |(name, _)| name);
-            reasons
-                .entry(reason)
-                .or_default()
-                .entry(row)
-                .or_default()
-                .push(&test.name);
+            let row = selection.table.find(&test.name).map_or(&test.name, |(name, _)| name);
+            reasons.entry(reason).or_default().entry(row).or_default().push(&test.name);
         }
     }
     for (reason, rows) in reasons {
@@ -142,12 +125,8 @@ fn print_left_out(selection: &Selection, outcome: &Outcome, tests: &[&Finished])
         let is_later = |tier: &Tier| {
             tiers.contains(tier) && selection.tiers().iter().all(|selected| selected < tier)
         };
-        let count = outcome
-            .compiled
-            .iter()
-            .map(|name| selection.table.tier(name))
-            .filter(is_later)
-            .count();
+        let count =
+            outcome.compiled.iter().map(|name| selection.table.tier(name)).filter(is_later).count();
         if count > 0 && selection.filters().is_empty() {
             say!("{count} more tests run with `{command}`");
         }
@@ -156,10 +135,7 @@ fn print_left_out(selection: &Selection, outcome: &Outcome, tests: &[&Finished])
 
 fn result(report: &Report) -> String {
     let outcome = if report.has_passed() { "ok" } else { "FAILED" };
-    let started = report
-        .tests
-        .iter()
-        .filter(|test| !matches!(test.verdict, Verdict::NotRun(_)));
+    let started = report.tests.iter().filter(|test| !matches!(test.verdict, Verdict::NotRun(_)));
     match (&report.failure, started.count()) {
         (Some(failure), _) => format!("{outcome}: {}", command::causes(failure)),
         (None, 0) if matches!(report.stage, Stage::Format | Stage::Build | Stage::Lint) => {

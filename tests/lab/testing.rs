@@ -54,11 +54,7 @@ pub(crate) fn soak(home: &Home, options: &Soak) -> Outcome {
     let is_whole = options.names.is_empty() && options.shard.is_none() && options.budget.is_none();
     if is_whole && !options.quick {
         let verdict = report(&Journal::open(home)?, &selection)?;
-        return Ok(if code == ExitCode::SUCCESS {
-            verdict
-        } else {
-            code
-        });
+        return Ok(if code == ExitCode::SUCCESS { verdict } else { code });
     }
     Ok(code)
 }
@@ -81,17 +77,11 @@ fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Outcome {
 fn record(selection: &Selection, outcome: &run::Outcome) -> Result<(), tier::Error> {
     let (mut table, mut sums) = (selection.table.clone(), BTreeMap::new());
     let tests = outcome.reports.iter().flat_map(|report| &report.tests);
-    let tests: Vec<_> = tests
-        .filter(|test| test.verdict == Verdict::Passed)
-        .collect();
+    let tests: Vec<_> = tests.filter(|test| test.verdict == Verdict::Passed).collect();
     let passed: BTreeSet<&String> = tests.iter().map(|test| &test.name).collect();
     let row = |name: &String| selection.table.find(name).map(|(row, _)| row);
-    let partial: BTreeSet<_> = outcome
-        .compiled
-        .iter()
-        .filter(|name| !passed.contains(name))
-        .filter_map(row)
-        .collect();
+    let partial: BTreeSet<_> =
+        outcome.compiled.iter().filter(|name| !passed.contains(name)).filter_map(row).collect();
     for test in tests {
         let needs = test.has_own_process.then_some(&test.needs);
         if needs.is_some() || row(&test.name).is_none_or(|row| !partial.contains(row)) {
@@ -104,7 +94,9 @@ fn record(selection: &Selection, outcome: &run::Outcome) -> Result<(), tier::Err
 /// Fails unless every selected test has a pass that holds, and no other test is known to fail.
 fn report(journal: &Journal, selection: &Selection) -> Outcome {
     if journal.listed.is_empty() {
-        return Err("no run has listed the tests of this commit. Run the command without --report; it repeats only the tests whose pass does not hold".into());
+        return Err("no run has listed the tests of this commit. Run the command without \
+                    --report; it repeats only the tests whose pass does not hold"
+            .into());
     }
     let (mut open, mut carried) = (0, BTreeMap::<String, Vec<&String>>::new());
     for test in &journal.listed {

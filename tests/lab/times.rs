@@ -1,4 +1,5 @@
-//! The durations of stages and tests on this machine. The slowest tests start first in the next run.
+//! The durations of stages and tests on this machine. The slowest tests start first in the next
+//! run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -57,9 +58,6 @@ mod tests {
     #[test]
     fn ignores_malformed_lines() {
         let expected = Times::from([("lint".to_owned(), Duration::from_millis(70_500))]);
-        assert_eq!(
-            parse("70.5\tlint\n-1\tbuild\ndate\tcommit\ttests\n12"),
-            expected
-        );
+        assert_eq!(parse("70.5\tlint\n-1\tbuild\ndate\tcommit\ttests\n12"), expected);
     }
 }

@@ -40,10 +40,7 @@ pub fn ensure(home: &Home) -> Result<(), Error> {
                     .join(&program.version)
                     .join(format!("linux_{}", architecture()));
                 home::make_directory(&directory)?;
-                link(
-                    &binary,
-                    &directory.join(format!("{name}_v{}", program.version)),
-                )?;
+                link(&binary, &directory.join(format!("{name}_v{}", program.version)))?;
             }
         }
     }
@@ -73,10 +70,7 @@ fn link(target: &Path, path: &Path) -> Result<(), Error> {
     if fs::read_link(path).is_ok_and(|there| there == target) {
         return Ok(());
     }
-    let failed = |source| Error::File {
-        path: path.to_owned(),
-        source,
-    };
+    let failed = |source| Error::File { path: path.to_owned(), source };
     let unfinished = path.with_extension(format!("unfinished-{}", std::process::id()));
     match fs::remove_file(&unfinished) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => return Err(failed(source)),
@@ -98,9 +92,7 @@ mod tests {
             link(Path::new(target), &path).expect("a link");
             assert_eq!(fs::read_link(&path).expect("the link"), Path::new(target));
         }
-        let entries = fs::read_dir(directory.path())
-            .expect("the directory")
-            .count();
+        let entries = fs::read_dir(directory.path()).expect("the directory").count();
         assert_eq!(entries, 1, "nothing unfinished is left");
     }
 }

@@ -53,10 +53,7 @@ pub enum Error {
     Parse { source: serde_json::Error },
     /// Cargo did not start.
     #[error("failed to start cargo to compile {what}")]
-    Start {
-        what: String,
-        source: std::io::Error,
-    },
+    Start { what: String, source: std::io::Error },
     /// The compiler failed and has printed the reason.
     #[error("failed to compile {what}")]
     Compile { what: String },
@@ -92,22 +89,13 @@ pub(crate) fn target_directory() -> PathBuf {
 
 /// Whether this checkout has built a binary of the workspace.
 pub(crate) fn is_built(binary: &str) -> bool {
-    host_target().is_ok_and(|target| {
-        target_directory()
-            .join(target)
-            .join(PROFILE)
-            .join(binary)
-            .exists()
-    })
+    host_target()
+        .is_ok_and(|target| target_directory().join(target).join(PROFILE).join(binary).exists())
 }
 
 fn dependencies(home: &Home) -> Result<Dependencies<'_>, Error> {
     let profiles = [PROFILE.into(), Path::new(&host_target()?).join(PROFILE)];
-    Ok(Dependencies {
-        home,
-        target: target_directory(),
-        profiles,
-    })
+    Ok(Dependencies { home, target: target_directory(), profiles })
 }
 
 /// Starts a fresh clone with the dependencies that another has compiled.
@@ -182,16 +170,11 @@ fn listed(helpers: &[PathBuf]) -> OsString {
     list.join(OsStr::new(":"))
 }
 
-/// A build without this machine's paths, which panic messages and errors of the crypto library would contain.
+/// A build without this machine's paths, which panic messages and errors of the crypto library
+/// would contain.
 fn released(binary: &str, architecture: Architecture) -> Result<Command, Error> {
     let mut cargo = without_paths(cargo()?);
-    cargo.args([
-        "build",
-        "--locked",
-        "--profile",
-        OPTIMISED_PROFILE,
-        MESSAGE_FORMAT,
-    ]);
+    cargo.args(["build", "--locked", "--profile", OPTIMISED_PROFILE, MESSAGE_FORMAT]);
     // With both packages selected, both binaries use one build of each dependency.
     cargo.args(["--package", "node", "--package", PROVIDER, "--bin", binary]);
     cargo.env("PROTOC", protoc()?);
@@ -204,28 +187,22 @@ fn for_architecture(cargo: &mut Command, architecture: Architecture) -> &mut Com
     cargo.env("CARGO_BUILD_TARGET", target);
     if architecture != Architecture::NATIVE {
         let target = target.to_uppercase().replace('-', "_");
-        cargo.env(
-            format!("CARGO_TARGET_{target}_LINKER"),
-            architecture.compiler(),
-        );
+        cargo.env(format!("CARGO_TARGET_{target}_LINKER"), architecture.compiler());
     }
     cargo
 }
 
 /// The binary of a CPU-bound test target, optimised like a release.
 pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
-    let cargo = build(
-        OPTIMISED_PROFILE,
-        &["test", "--no-run", "--test", target],
-        None,
-    )?;
+    let cargo = build(OPTIMISED_PROFILE, &["test", "--no-run", "--test", target], None)?;
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
 /// A binary of an earlier release, built from `sources` in the target directory `target`.
 ///
-/// The profile and the environment are the same for all releases, so that they share the builds of their dependencies. Only
-/// hashing and compression are optimised, because every binary and archive goes through them.
+/// The profile and the environment are the same for all releases, so that they share the builds of
+/// their dependencies. Only hashing and compression are optimised, because every binary and archive
+/// goes through them.
 pub(crate) fn earlier(
     sources: &Path,
     target: &Path,
@@ -261,17 +238,11 @@ fn test_programs(made: Vec<Artifact>) -> Vec<TestProgram> {
 fn without_paths(mut cargo: Command) -> Command {
     let paths = [(cargo_home(), "/cargo"), (repository::root(), "/build")];
     let renamed = |flag| {
-        paths
-            .each_ref()
-            .map(|(path, name)| format!("{flag}={}={name}", path.display()))
-            .join(" ")
+        paths.each_ref().map(|(path, name)| format!("{flag}={}={name}", path.display())).join(" ")
     };
 
     cargo
-        .env(
-            "RUSTFLAGS",
-            format!("{FLAGS} {}", renamed("--remap-path-prefix")),
-        )
+        .env("RUSTFLAGS", format!("{FLAGS} {}", renamed("--remap-path-prefix")))
         .env("CFLAGS", renamed("-ffile-prefix-map"));
     cargo
 }
@@ -295,11 +266,7 @@ pub(crate) fn tests(home: &Home, suites: Option<Vec<&str>>) -> Result<Built, Err
     restore_dependencies(home)?;
     let mut warnings = BTreeSet::new();
     let mut compile = |arguments: &[&str], helper: Option<&Path>| {
-        let cargo = build(
-            PROFILE,
-            arguments,
-            helper.filter(|_| cfg!(target_os = "linux")),
-        )?;
+        let cargo = build(PROFILE, arguments, helper.filter(|_| cfg!(target_os = "linux")))?;
         compile(&arguments.join(" "), cargo, &mut warnings)
     };
     let [example, sample] = ONE_FEATURE_SET;
@@ -307,12 +274,8 @@ pub(crate) fn tests(home: &Home, suites: Option<Vec<&str>>) -> Result<Built, Err
     let helper = program(HELPER, &helper)?;
     let packages = packages()?;
     let targets = integration_tests(&packages);
-    let target_of = |suite| {
-        targets
-            .iter()
-            .find(|(known, _)| known == suite)
-            .map(|(_, target)| &target.name)
-    };
+    let target_of =
+        |suite| targets.iter().find(|(known, _)| known == suite).map(|(_, target)| &target.name);
     let chosen: Option<Vec<&String>> =
         suites.and_then(|suites| suites.into_iter().map(target_of).collect());
     // One invocation, so that cargo keeps all cores busy.
@@ -329,10 +292,7 @@ pub(crate) fn tests(home: &Home, suites: Option<Vec<&str>>) -> Result<Built, Err
         let by_name = by_name.flat_map(|(_, target)| ["--test", &target.name]);
         let arguments: Vec<&str> = ["build"].into_iter().chain(by_name).collect();
         built.extend(compile(&arguments, Some(&helper))?);
-        let own: Vec<String> = packages
-            .iter()
-            .map(|package| package.name.clone())
-            .collect();
+        let own: Vec<String> = packages.iter().map(|package| package.name.clone()).collect();
         dependencies(home)?.keep(&own);
     }
     let (standalone, with_peers) = built.into_iter().partition(|artifact| artifact.target.test);
@@ -359,10 +319,7 @@ fn packages() -> Result<Vec<Package>, Error> {
 fn integration_tests(packages: &[Package]) -> Vec<(String, &Target)> {
     let mut found = Vec::new();
     for package in packages {
-        let targets = package
-            .targets
-            .iter()
-            .filter(|target| target.kind == ["test"]);
+        let targets = package.targets.iter().filter(|target| target.kind == ["test"]);
         found.extend(targets.map(|target| (target.suite(&package.manifest_path), target)));
     }
     found
@@ -383,25 +340,23 @@ struct Package {
 
 fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
     let mut cargo = in_profile(profile, arguments)?;
-    cargo
-        .env("PROTOC", protoc()?)
-        .envs(helper.map(|helper| (EMBED_VARIABLE, helper)));
+    cargo.env("PROTOC", protoc()?).envs(helper.map(|helper| (EMBED_VARIABLE, helper)));
     Ok(cargo)
 }
 
 fn in_profile(profile: &str, arguments: &[&str]) -> Result<Command, Error> {
     let mut cargo = cargo()?;
-    cargo
-        .args(arguments)
-        .args(["--profile", profile, "--workspace", MESSAGE_FORMAT]);
+    cargo.args(arguments).args(["--profile", profile, "--workspace", MESSAGE_FORMAT]);
     if profile == PROFILE {
-        // Clippy compiles and lints in one pass. `cargo clippy` would check every dependency a second time.
+        // Clippy compiles and lints in one pass. `cargo clippy` would check every dependency a
+        // second time.
         cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     }
     Ok(cargo)
 }
 
-/// A line of cargo's JSON messages with a diagnostic. Cargo repeats those of crates that it does not compile again.
+/// A line of cargo's JSON messages with a diagnostic. Cargo repeats those of crates that it does
+/// not compile again.
 #[derive(Deserialize)]
 struct Message {
     message: Diagnostic,
@@ -435,12 +390,10 @@ struct Profile {
 }
 
 impl Target {
-    /// A library's suite is named after its crate, a target of `tests` after itself, any other after both.
+    /// A library's suite is named after its crate, a target of `tests` after itself, any other
+    /// after both.
     fn suite(&self, manifest: &Path) -> String {
-        let package = manifest
-            .parent()
-            .and_then(Path::file_name)
-            .unwrap_or_default();
+        let package = manifest.parent().and_then(Path::file_name).unwrap_or_default();
         if self.kind == ["lib"] || package == "tests" {
             self.name.clone()
         } else {
@@ -475,15 +428,9 @@ fn compile(
     // Cargo's progress goes to the terminal.
     cargo.stderr(Stdio::inherit());
     let output = command::with_progress(&format!("compiling: {what}"), || cargo.output());
-    let output = output.map_err(|source| Error::Start {
-        what: what.clone(),
-        source,
-    })?;
+    let output = output.map_err(|source| Error::Start { what: what.clone(), source })?;
     let lines = String::from_utf8_lossy(&output.stdout);
-    for Message { message } in lines
-        .lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-    {
+    for Message { message } in lines.lines().filter_map(|line| serde_json::from_str(line).ok()) {
         if diagnostics.insert(message.rendered.clone()) {
             progress::pass_on(&message.rendered);
         }
@@ -491,10 +438,7 @@ fn compile(
     if !output.status.success() {
         return Err(Error::Compile { what });
     }
-    Ok(lines
-        .lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-        .collect())
+    Ok(lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
 }
 
 fn program(binary: &'static str, built: &[Artifact]) -> Result<PathBuf, Error> {

@@ -48,10 +48,7 @@ impl Workstation {
     pub fn for_sources(home: &Home) -> Result<Self, Error> {
         prerequisite::for_hosts(home)?;
         let root = base::with_packages(home, Release::Bookworm, &SOURCE_PACKAGES)?;
-        Ok(Self {
-            root,
-            id: UNPRIVILEGED_ID,
-        })
+        Ok(Self { root, id: UNPRIVILEGED_ID })
     }
 
     /// Returns a shell that stops at the first failing command. `programs` is an additional
@@ -81,9 +78,7 @@ impl Workstation {
             shared: vec![home.to_owned()],
             shown: shown.map(Path::to_owned).collect(),
             hidden: Vec::new(),
-            variables: variables
-                .map(|(name, value)| ((*name).to_owned(), value.clone()))
-                .collect(),
+            variables: variables.map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
         };
         let mut shell = view.enter(&self.root, home);
         let id = self.id.to_string();

@@ -25,9 +25,8 @@ pub(crate) const NUMBERS: [&str; 16] = [
     "340282366920938463463374607431768211456",
 ];
 
-const INVISIBLE: [&str; 9] = [
-    "\0", "\t", "\n", "\r", "\r\n", "\u{1b}", "\u{85}", "\u{2028}", "\u{feff}",
-];
+const INVISIBLE: [&str; 9] =
+    ["\0", "\t", "\n", "\r", "\r\n", "\u{1b}", "\u{85}", "\u{2028}", "\u{feff}"];
 
 const PUNCTUATION: &str = " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~";
 
@@ -116,11 +115,7 @@ impl Generator {
     }
 
     pub(crate) fn fragment(&mut self) -> String {
-        if self.below(5) == 0 {
-            self.pick(&INVISIBLE).to_owned()
-        } else {
-            self.visible_fragment()
-        }
+        if self.below(5) == 0 { self.pick(&INVISIBLE).to_owned() } else { self.visible_fragment() }
     }
 
     fn visible_fragment(&mut self) -> String {

@@ -31,14 +31,15 @@ pub fn check<T: Clone + Debug>(
             let outcome = catch_unwind(AssertUnwindSafe(|| property(input.clone())));
             assert!(
                 outcome.is_ok(),
-                "the property fails with PROPERTY_SEED={seed} PROPERTY_SCALE={round} for this input:\n{input:?}"
+                "the property fails with PROPERTY_SEED={seed} PROPERTY_SCALE={round} for this \
+                 input:\n{input:?}"
             );
         }
     }
 }
 
-/// Calls `accepts` with valid `samples` and `cases` mutations of them. It returns whether the parser
-/// accepted the text, and asserts what must hold for the result.
+/// Calls `accepts` with valid `samples` and `cases` mutations of them. It returns whether the
+/// parser accepted the text, and asserts what must hold for the result.
 ///
 /// The first mutations are the empty text, and each sample with a byte order mark and with CRLF.
 pub fn check_mutations(cases: usize, samples: &[&str], mut accepts: impl FnMut(&str) -> bool) {
@@ -99,8 +100,7 @@ mod tests {
         assert!(fails(|text| text.len() < 5 || text.split_at(5).0 == "size="));
         assert!(fails(|text| {
             let size = text.strip_prefix("size=");
-            size.and_then(|size| size.parse::<u64>().ok())
-                .is_some_and(|size| size * 1000 != 1)
+            size.and_then(|size| size.parse::<u64>().ok()).is_some_and(|size| size * 1000 != 1)
         }));
     }
 }

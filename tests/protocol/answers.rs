@@ -12,10 +12,7 @@ async fn invalid_requests_return_diagnostics_instead_of_grpc_errors() -> Outcome
     let plugin = running().await?;
     let schemas = plugin.schemas().await?;
     let resources = schemas.resource_schemas.keys();
-    let mut names: Vec<_> = resources
-        .chain(schemas.data_source_schemas.keys())
-        .cloned()
-        .collect();
+    let mut names: Vec<_> = resources.chain(schemas.data_source_schemas.keys()).cloned().collect();
     names.extend([String::new(), "etcd_nothing".to_owned()]);
     for name in names {
         for (call, errors) in every_call(&plugin, &name).await? {
@@ -56,16 +53,9 @@ async fn a_destruction_is_refused_while_the_object_is_protected() -> Outcome {
     let plugin = running().await?;
     for (mut lifecycle, config) in [ca(&plugin).await?, cluster(&plugin).await?] {
         lifecycle.stored.state = crate::plan::as_if_applied(&lifecycle.plan(&config).await?.state);
-        let refused = errors(
-            &lifecycle
-                .request_plan(&model::Value::Null)
-                .await?
-                .diagnostics,
-        );
+        let refused = errors(&lifecycle.request_plan(&model::Value::Null).await?.diagnostics);
         assert!(
-            refused
-                .iter()
-                .any(|error| error.starts_with(".deletion_protection")),
+            refused.iter().any(|error| error.starts_with(".deletion_protection")),
             "{}: {refused:?}",
             lifecycle.type_name
         );

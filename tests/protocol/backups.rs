@@ -47,17 +47,10 @@ async fn cron_syntax_is_refused_before_the_cluster_exists() -> Outcome {
     let (mut lifecycle, mut config) = schedule(&plugin).await?;
     assert_eq!(plan_errors(&mut lifecycle, &config).await?, "");
     config.set("schedule", Value::string("0 3 * * *"));
-    let rehearsal = [
-        ("node", Value::string("1")),
-        ("schedule", Value::string("30 4 * * 0")),
-    ];
+    let rehearsal = [("node", Value::string("1")), ("schedule", Value::string("30 4 * * 0"))];
     config.set("rehearsal", block(&lifecycle, "rehearsal", rehearsal));
     let refused = plan_errors(&mut lifecycle, &config).await?;
-    for expected in [
-        ".schedule: Invalid schedule",
-        "\"*-*-* 03:00\"",
-        "\"Sun *-*-* 04:30\"",
-    ] {
+    for expected in [".schedule: Invalid schedule", "\"*-*-* 03:00\"", "\"Sun *-*-* 04:30\""] {
         assert!(refused.contains(expected), "{expected} in {refused}");
     }
     plugin.shutdown().await?;
@@ -109,10 +102,7 @@ async fn a_missing_or_weak_passphrase_is_refused() -> Outcome {
         (Value::string("hunter2"), "shorter than 16 characters"),
         (Value::string("hunter2 hunter2 hunter2\n"), "trimspace()"),
     ] {
-        config.set(
-            "passphrase",
-            block(&lifecycle, "passphrase", [("value", value)]),
-        );
+        config.set("passphrase", block(&lifecycle, "passphrase", [("value", value)]));
         let refused = plan_errors(&mut lifecycle, &config).await?;
         assert!(refused.contains(expected), "{expected} in {refused}");
         assert!(!refused.contains("hunter2"), "{refused}");
@@ -134,17 +124,11 @@ async fn a_cluster_is_not_destroyed_with_its_only_snapshot_in_a_cache() -> Outco
     let place = || [("directory", Value::string(directory)), recipients()];
     let (mut lifecycle, mut config) = cluster(&plugin).await?;
     config.set("deletion_protection", Value::Bool(false));
-    config.set(
-        "final_snapshot",
-        block(&lifecycle, "final_snapshot", place()),
-    );
+    config.set("final_snapshot", block(&lifecycle, "final_snapshot", place()));
     let mut snapshot = Lifecycle::new(&plugin, "etcd_snapshot").await?;
     let mut snapshot_config = snapshot.config(place());
     snapshot_config.set("cluster", Value::unknown());
-    for found in [
-        lifecycle.validate(&config).await?,
-        snapshot.validate(&snapshot_config).await?,
-    ] {
+    for found in [lifecycle.validate(&config).await?, snapshot.validate(&snapshot_config).await?] {
         assert_eq!(errors(&found), [""; 0]);
         let warns = found.iter().any(|found| found.detail.contains(directory));
         assert!(warns, "{found:?}");

@@ -72,8 +72,8 @@ impl Site {
             programs.join("terraform-provider-sample"),
         )?;
         let overrides = format!(
-            "provider_installation {{\n  dev_overrides {{\n    \
-             \"registry.example/test/sample\" = \"{}\"\n  }}\n  direct {{}}\n}}\n",
+            "provider_installation {{\n  dev_overrides {{\n    \"registry.example/test/sample\" = \
+             \"{}\"\n  }}\n  direct {{}}\n}}\n",
             programs.display()
         );
         fs::write(directory.path().join("cli.tfrc"), overrides)?;
@@ -145,7 +145,8 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
             let without = ["plan", "-detailed-exitcode", "-refresh=false"];
             site.expect(0, &site.run(&without).await?);
         }
-        // With `-detailed-exitcode`, Terraform 1.15.5 exits with code 2 if there is any data source, even a built-in one.
+        // With `-detailed-exitcode`, Terraform 1.15.5 exits with code 2 if there is any data
+        // source, even a built-in one.
         let refresh = ["plan", "-refresh-only"];
         let refreshed = site.run(&refresh).await?;
         site.expect(0, &refreshed);
@@ -157,33 +158,18 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
 
         // Drift is detected, shown and repaired in place.
         let thing = fs::read_to_string(site.path("things/all"))?;
-        fs::write(
-            site.path("things/all"),
-            thing.replace("\"ops\"", "\"root\""),
-        )?;
+        fs::write(site.path("things/all"), thing.replace("\"ops\"", "\"root\""))?;
         let refreshed = site.run(&refresh).await?;
         site.expect(0, &refreshed);
-        assert!(
-            refreshed.1.contains("sample_thing.all has changed"),
-            "{}",
-            refreshed.1
-        );
+        assert!(refreshed.1.contains("sample_thing.all has changed"), "{}", refreshed.1);
         site.expect(2, &site.run(&["plan", "-detailed-exitcode"]).await?);
         let repaired = site.run(&["apply", "-auto-approve"]).await?;
-        assert!(
-            repaired.1.contains("1 changed, 0 destroyed"),
-            "{}",
-            repaired.1
-        );
+        assert!(repaired.1.contains("1 changed, 0 destroyed"), "{}", repaired.1);
         site.expect(0, &site.run(&["plan", "-detailed-exitcode"]).await?);
 
         let changed = ["apply", "-auto-approve", "-var", "flag=true"];
         let changed = site.run(&changed).await?;
-        assert!(
-            changed.1.contains("1 changed, 0 destroyed"),
-            "{}",
-            changed.1
-        );
+        assert!(changed.1.contains("1 changed, 0 destroyed"), "{}", changed.1);
         let forgotten = ["state", "rm", "sample_thing.all"];
         let output = Command::new(&site.cli)
             .args(forgotten)
@@ -198,11 +184,7 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
         site.expect(0, &site.run(&unchanged).await?);
         site.expect(0, &site.run(&["destroy", "-auto-approve"]).await?);
         assert_eq!(site.names("things")?, Vec::<String>::new());
-        assert_eq!(
-            site.names("tmp")?,
-            Vec::<String>::new(),
-            "no socket is left"
-        );
+        assert_eq!(site.names("tmp")?, Vec::<String>::new(), "no socket is left");
     }
     Ok(())
 }

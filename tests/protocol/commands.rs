@@ -14,11 +14,7 @@ async fn run(
     home: &Path,
 ) -> Result<(Option<i32>, [String; 2]), Failure> {
     let mut command = Command::new(program);
-    command
-        .args(arguments)
-        .current_dir(home)
-        .env_clear()
-        .envs([lab::command::NO_AWS_METADATA]);
+    command.args(arguments).current_dir(home).env_clear().envs([lab::command::NO_AWS_METADATA]);
     let output = command.env("HOME", home).output().await?;
     let text =
         [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
@@ -50,13 +46,10 @@ async fn install_fills_a_mirror_and_prints_its_configuration() -> Outcome {
         let (code, [printed, errors]) = run(&program()?, &arguments, home.path()).await?;
         assert_eq!(code, Some(0), "{errors}");
         assert!(!home.path().join(".terraform.d").exists());
-        for (first_line, file) in [
-            ("terraform {", "main.tf"),
-            ("provider_installation {", ".terraformrc"),
-        ] {
-            let block = printed
-                .split("\n\n")
-                .find(|block| block.starts_with(first_line));
+        for (first_line, file) in
+            [("terraform {", "main.tf"), ("provider_installation {", ".terraformrc")]
+        {
+            let block = printed.split("\n\n").find(|block| block.starts_with(first_line));
             fs::write(home.path().join(file), block.ok_or("a block to copy")?)?;
         }
         let init = run(&cli, &["init"], home.path()).await?;
@@ -71,10 +64,7 @@ async fn install_warns_when_the_cli_configuration_hides_the_plugin_directory() -
     let direct = "provider_installation {\n  direct {}\n}\n";
     fs::write(home.path().join(".tofurc"), direct)?;
     let (_, [printed, _]) = run(&program()?, &["install"], home.path()).await?;
-    assert!(
-        printed.contains(".tofurc") && printed.contains("filesystem_mirror"),
-        "{printed}"
-    );
+    assert!(printed.contains(".tofurc") && printed.contains("filesystem_mirror"), "{printed}");
     Ok(())
 }
 
@@ -101,11 +91,7 @@ async fn released_spellings_keep_their_exit_codes() -> Outcome {
         ("-version", 0, "terraform-provider-etcd 0."),
         ("status --unknown -h", 0, "--known-hosts"),
         ("status -state empty -json", 3, "\"seen_at\""),
-        (
-            "status -state=empty,,empty --html --json --json",
-            3,
-            "\"seen_at\"",
-        ),
+        ("status -state=empty,,empty --html --json --json", 3, "\"seen_at\""),
         ("status --state empty --user a --user -b --html", 3, "<html"),
         ("status --state", 64, "--state"),
         ("status --json=1", 64, "--json"),
@@ -141,19 +127,15 @@ async fn completion_scripts_complete_commands_and_flags() -> Outcome {
         format!(
             "source ./bash; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              function=$(complete -p terraform-provider-etcd | grep -o '_terraform[^ ]*'); \
-             $function terraform-provider-etcd ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo ${{COMPREPLY[@]}}"
+             $function terraform-provider-etcd ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo \
+             ${{COMPREPLY[@]}}"
         )
     };
     for (words, completed) in [
         ("terraform-provider-etcd stat", "status"),
         ("terraform-provider-etcd status --js", "--json"),
     ] {
-        let printed = run(
-            Path::new("/bin/bash"),
-            &["-c", &complete(words)],
-            home.path(),
-        )
-        .await?;
+        let printed = run(Path::new("/bin/bash"), &["-c", &complete(words)], home.path()).await?;
         assert_eq!(printed.1[0].trim(), completed, "{printed:?}");
     }
     Ok(())
@@ -222,10 +204,8 @@ async fn mirror_lists_the_archives_of_all_architectures_in_one_checksum_file() -
             ("step-ca/v0.30.2", "step-ca_linux_0.30.2_"),
             ("step/v0.30.2", "step_linux_0.30.2_"),
         ] {
-            let (folder, name) = (
-                home.path().join(folder),
-                format!("{prefix}{architecture}.tar.gz"),
-            );
+            let (folder, name) =
+                (home.path().join(folder), format!("{prefix}{architecture}.tar.gz"));
             fs::create_dir_all(&folder)?;
             fs::write(folder.join(&name), "")?;
             pins.push(format!("{EMPTY}  {name}\n"));
@@ -272,25 +252,14 @@ async fn status_reads_a_state_that_powershell_redirected() -> Outcome {
 #[tokio::test]
 async fn commands_name_an_ssh_config_that_they_cannot_read() -> Outcome {
     let home = tempfile::tempdir()?;
-    fs::write(
-        home.path().join("terraform.tfstate"),
-        r#"{"version": 4, "resources": []}"#,
-    )?;
+    fs::write(home.path().join("terraform.tfstate"), r#"{"version": 4, "resources": []}"#)?;
     std::os::unix::fs::symlink("loop", home.path().join("loop"))?;
     let include = format!("Include /absent {}/loop\n", home.path().display());
     fs::write(home.path().join("config"), include)?;
     // OpenSSH evaluates the file for each host, before any connection.
     for (arguments, named, cause) in [
-        (
-            &["status", "--ssh-config", "misspelt"][..],
-            "misspelt",
-            "os error",
-        ),
-        (
-            &["discover", "127.0.0.1", "--ssh-config", "config"],
-            "/loop",
-            "symbolic links",
-        ),
+        (&["status", "--ssh-config", "misspelt"][..], "misspelt", "os error"),
+        (&["discover", "127.0.0.1", "--ssh-config", "config"], "/loop", "symbolic links"),
     ] {
         let (_, [_, errors]) = run(&program()?, arguments, home.path()).await?;
         assert!(errors.contains(named) && errors.contains(cause), "{errors}");
@@ -311,9 +280,6 @@ async fn mirror_reads_checksums_as_editors_save_them_and_names_a_bad_file() -> O
         .output()
         .await?;
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        errors.contains("pins") && errors.contains("\"no checksum\""),
-        "{errors}"
-    );
+    assert!(errors.contains("pins") && errors.contains("\"no checksum\""), "{errors}");
     Ok(())
 }

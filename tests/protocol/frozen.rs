@@ -21,10 +21,7 @@ const REPAIRS: [(&str, &str); 6] = [
     ("etcd_cluster", ": write configuration and units on "),
     // step-ca gets a name and a user of its own.
     ("etcd_step_ca", ": prepare the host of "),
-    (
-        "etcd_step_ca",
-        ": create or update the CA's keys and configuration on ",
-    ),
+    ("etcd_step_ca", ": create or update the CA's keys and configuration on "),
     ("etcd_step_ca", ": write the systemd unit on "),
     ("etcd_step_ca", ": restart step-ca on "),
     ("etcd_step_ca", ": wait until step-ca on "),
@@ -34,9 +31,7 @@ const REPAIRS: [(&str, &str); 6] = [
 async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let text = fs::read_to_string(fixture)?;
     let reported: serde_json::Value = serde_json::from_str(&text)?;
-    let newest = reported["attributes"]["version"]
-        .as_str()
-        .ok_or("a version")?;
+    let newest = reported["attributes"]["version"].as_str().ok_or("a version")?;
     let earlier = "3.5.34";
     assert_ne!(newest, earlier, "the fixture has the default");
     let reported: serde_json::Value = serde_json::from_str(&text.replace(newest, earlier))?;
@@ -95,9 +90,7 @@ async fn states_of_earlier_releases_load_and_plan_no_changes() -> Outcome {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let stem = path.file_stem().and_then(|stem| stem.to_str());
-        let (_, release) = stem
-            .and_then(|stem| stem.rsplit_once('-'))
-            .ok_or("a release")?;
+        let (_, release) = stem.and_then(|stem| stem.rsplit_once('-')).ok_or("a release")?;
         // One process each, because they represent independent configurations.
         let plugin = trusting(release).await?;
         check(&plugin, &path).await?;

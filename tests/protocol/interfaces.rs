@@ -1,5 +1,6 @@
-//! Everything that users of any release could write or parse still exists: schemas, module variables and outputs,
-//! commands and flags, and the keys of `status --json`. `tests/fixtures/README.md` describes the lists.
+//! Everything that users of any release could write or parse still exists: schemas, module
+//! variables and outputs, commands and flags, and the keys of `status --json`.
+//! `tests/fixtures/README.md` describes the lists.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -18,12 +19,8 @@ use crate::provider::{program, start};
 type Interface = BTreeMap<String, String>;
 
 fn parse(text: &str) -> Interface {
-    let items = text
-        .lines()
-        .map(|line| line.split_once(" = ").unwrap_or((line, "")));
-    items
-        .map(|(item, contract)| (item.to_owned(), contract.to_owned()))
-        .collect()
+    let items = text.lines().map(|line| line.split_once(" = ").unwrap_or((line, "")));
+    items.map(|(item, contract)| (item.to_owned(), contract.to_owned())).collect()
 }
 
 fn render(interface: &Interface) -> String {
@@ -45,7 +42,8 @@ fn breaking_changes(released: &Interface, current: &Interface) -> Vec<String> {
             Some(now) => changes.push(format!("{item} changed from {contract} to {now}")),
         }
     }
-    // A required input is harmless only inside something that users of that release could not write.
+    // A required input is harmless only inside something that users of that release could not
+    // write.
     for (item, contract) in current {
         let has_released_sibling = item.rsplit_once('.').is_some_and(|(parent, _)| {
             let prefix = format!("{parent}.");
@@ -84,7 +82,8 @@ fn add_members(interface: &mut Interface, path: &str, ty: &Type, is_input: bool)
     }
 }
 
-/// The schema of a dynamic attribute, such as `nodes`, has its keys only as a list in the description.
+/// The schema of a dynamic attribute, such as `nodes`, has its keys only as a list in the
+/// description.
 fn add_described_members(interface: &mut Interface, path: &str, description: &str) {
     let members = description.lines().filter_map(|line| {
         let (name, rest) = line.strip_prefix("- `")?.split_once("` (")?;
@@ -102,10 +101,7 @@ fn add_described_members(interface: &mut Interface, path: &str, description: &st
 fn add_block(interface: &mut Interface, path: &str, block: Option<&Block>) -> Outcome {
     let block = block.ok_or_else(|| format!("{path} has no block"))?;
     for attribute in &block.attributes {
-        let (path, ty) = (
-            format!("{path}.{}", attribute.name),
-            wire_type(&attribute.r#type)?,
-        );
+        let (path, ty) = (format!("{path}.{}", attribute.name), wire_type(&attribute.r#type)?);
         let mode = match (attribute.required, attribute.optional) {
             (true, _) => "required",
             (_, true) => "optional",
@@ -119,11 +115,7 @@ fn add_block(interface: &mut Interface, path: &str, block: Option<&Block>) -> Ou
     }
     for nested in &block.block_types {
         let path = format!("{path}.{}", nested.type_name);
-        let mode = if nested.min_items > 0 {
-            "required"
-        } else {
-            "optional"
-        };
+        let mode = if nested.min_items > 0 { "required" } else { "optional" };
         let nesting = match nested.nesting() {
             NestingMode::List => "list of ",
             NestingMode::Set => "set of ",
@@ -148,18 +140,10 @@ async fn add_schemas(interface: &mut Interface) -> Outcome {
         ("ephemeral-resource", schemas.ephemeral_resource_schemas),
         ("list-resource", schemas.list_resource_schemas),
     ] {
-        all.extend(
-            schemas
-                .into_iter()
-                .map(|(name, schema)| (format!("{kind} {name}"), schema)),
-        );
+        all.extend(schemas.into_iter().map(|(name, schema)| (format!("{kind} {name}"), schema)));
     }
     for (name, action) in schemas.action_schemas {
-        all.extend(
-            action
-                .schema
-                .map(|schema| (format!("action {name}"), schema)),
-        );
+        all.extend(action.schema.map(|schema| (format!("action {name}"), schema)));
     }
     for (path, schema) in all {
         add_block(interface, &path, schema.block.as_ref())?;
@@ -171,10 +155,8 @@ async fn add_schemas(interface: &mut Interface) -> Outcome {
             parameters.push(wire_type(&parameter.r#type)?.to_string());
         }
         let result = wire_type(&function.r#return.ok_or("a function has no result")?.r#type)?;
-        interface.insert(
-            format!("function {name}"),
-            format!("({}) {result}", parameters.join(", ")),
-        );
+        interface
+            .insert(format!("function {name}"), format!("({}) {result}", parameters.join(", ")));
     }
     Ok(())
 }
@@ -192,9 +174,7 @@ fn add_modules(interface: &mut Interface, root: &Path) -> Outcome {
             let text = fs::read_to_string(file)?;
             let mut lines = text.lines();
             while let Some(line) = lines.next() {
-                let header = line
-                    .strip_suffix("\" {")
-                    .and_then(|line| line.split_once(" \""));
+                let header = line.strip_suffix("\" {").and_then(|line| line.split_once(" \""));
                 let Some((kind @ ("variable" | "output"), label)) = header else {
                     continue;
                 };
@@ -221,13 +201,11 @@ async fn help(arguments: &[&str]) -> Result<String, Failure> {
 /// The long flags in a help text, each with whether it takes a value.
 fn flags(help: &str) -> impl Iterator<Item = (&str, bool)> {
     let lines = help.lines().map(str::trim_start);
-    lines
-        .filter(|line| line.starts_with('-'))
-        .filter_map(|line| {
-            let syntax = line.split("  ").next()?;
-            let mut words = syntax[syntax.find("--")?..].split(' ');
-            Some((words.next()?, words.next().is_some()))
-        })
+    lines.filter(|line| line.starts_with('-')).filter_map(|line| {
+        let syntax = line.split("  ").next()?;
+        let mut words = syntax[syntax.find("--")?..].split(' ');
+        Some((words.next()?, words.next().is_some()))
+    })
 }
 
 async fn add_commands(interface: &mut Interface) -> Outcome {
@@ -236,9 +214,7 @@ async fn add_commands(interface: &mut Interface) -> Outcome {
         interface.insert(format!("command {flag}"), String::new());
     }
     let section = usage.lines().skip_while(|line| *line != "Commands:");
-    let commands = section
-        .skip(1)
-        .map_while(|line| line.split_whitespace().next());
+    let commands = section.skip(1).map_while(|line| line.split_whitespace().next());
     for command in commands {
         interface.insert(format!("command {command}"), String::new());
         let text = help(&[command]).await?;
@@ -256,12 +232,10 @@ async fn current() -> Result<Interface, Failure> {
     add_schemas(&mut interface).await?;
     add_modules(&mut interface, &root)?;
     add_commands(&mut interface).await?;
-    // Most keys appear only for a running cluster. A planner test keeps this file equal to what is serialized.
+    // Most keys appear only for a running cluster. A planner test keeps this file equal to what is
+    // serialized.
     let keys = fs::read_to_string(root.join("src/etcd/planner/etcd_status/golden/json-keys.txt"))?;
-    interface.extend(
-        keys.lines()
-            .map(|key| (format!("status-json {key}"), String::new())),
-    );
+    interface.extend(keys.lines().map(|key| (format!("status-json {key}"), String::new())));
     Ok(interface)
 }
 
@@ -280,22 +254,18 @@ async fn interfaces_of_every_release_are_intact() -> Outcome {
         releases += 1;
     }
     assert!(releases >= 4, "lists of v0 to 0.2.1 are missing");
-    assert!(
-        broken.is_empty(),
-        "deprecate instead:\n{}",
-        broken.join("\n")
-    );
+    assert!(broken.is_empty(), "deprecate instead:\n{}", broken.join("\n"));
     Ok(())
 }
 
 #[test]
 fn reports_removals_stricter_contracts_and_new_required_inputs() {
-    let released = "command install\nresource a.port = optional number\nresource a.size = required number\n\
-                    resource a.user = required string\n";
+    let released = "command install\nresource a.port = optional number\nresource a.size = \
+                    required number\nresource a.user = required string\n";
     assert_eq!(render(&parse(released)), released);
-    let current = "resource a.port = required number\nresource a.size = required string\n\
-                   resource a.user = optional string\nresource a.zone = required string\n\
-                   resource a.s3 = optional block\nresource a.s3.bucket = required string\n";
+    let current = "resource a.port = required number\nresource a.size = required string\nresource \
+                   a.user = optional string\nresource a.zone = required string\nresource a.s3 = \
+                   optional block\nresource a.s3.bucket = required string\n";
     assert_eq!(
         breaking_changes(&parse(released), &parse(current)),
         [

@@ -1,4 +1,5 @@
-//! Input at and beyond the limits of `docs/guides/limits.md`, in a provider whose memory and processor time are capped.
+//! Input at and beyond the limits of `docs/guides/limits.md`, in a provider whose memory and
+//! processor time are capped.
 
 use std::{
     fs::{self, File},
@@ -42,19 +43,14 @@ fn too_large(directory: &Path, limit_mib: u64) -> Result<[(String, String); 2], 
     let exceeds = format!("exceeds the limit of {limit_mib} MiB");
     Ok([
         ("/dev/zero".to_owned(), format!("its size {exceeds}")),
-        (
-            zeros(directory, size)?,
-            format!("its size of {size} bytes {exceeds}"),
-        ),
+        (zeros(directory, size)?, format!("its size of {size} bytes {exceeds}")),
     ])
 }
 
 /// Runs `status`, which finds no cluster in any of these tests, and returns what it printed.
 async fn status(arguments: &[&str]) -> Result<String, Failure> {
     let start = capped()?.without(COOKIE.0).argument("status");
-    let start = arguments
-        .iter()
-        .fold(start, |start, argument| start.argument(argument));
+    let start = arguments.iter().fold(start, |start, argument| start.argument(argument));
     let output = start.output().await?;
     assert_eq!(output.status.code(), Some(3), "{output:?}");
     Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
@@ -85,10 +81,7 @@ async fn an_ssh_configuration_is_read_up_to_the_limit() -> Outcome {
     let state = state.display().to_string();
     for (path, why) in too_large(directory.path(), 64)? {
         let printed = status(&["--state", &state, "--ssh-config", &path]).await?;
-        assert!(
-            printed.contains(&format!("{path} failed: {why}")),
-            "{printed}"
-        );
+        assert!(printed.contains(&format!("{path} failed: {why}")), "{printed}");
     }
     for path in [zeros(directory.path(), 64 * MIB)?, "/dev/null".to_owned()] {
         let printed = status(&["--state", &state, "--ssh-config", &path]).await?;
@@ -115,10 +108,7 @@ async fn checksums_and_known_hosts_beyond_the_limit_are_refused() -> Outcome {
         let list = List::new(&plugin, "etcd_cluster").await?;
         let events = list.events(&config).await?;
         let refused = errors(&events.first().ok_or("an event")?.diagnostic).concat();
-        assert!(
-            refused.contains(&format!("{path} failed: {why}")),
-            "{refused}"
-        );
+        assert!(refused.contains(&format!("{path} failed: {why}")), "{refused}");
         plugin.shutdown().await?;
     }
     Ok(())
@@ -132,10 +122,7 @@ async fn validate_names(plugin: &Plugin, count: usize) -> Result<Vec<String>, Fa
         ("host", Value::string("10.0.1.10")),
         ("server_sans", Value::strings(names)),
     ]);
-    let ty = Type::object([
-        ("host", Type::String),
-        ("server_sans", Type::list(Type::String)),
-    ]);
+    let ty = Type::object([("host", Type::String), ("server_sans", Type::list(Type::String))]);
     let nodes = (Type::map(ty), Value::object([("1", node)]));
     config.set("nodes", Value::Dynamic(Box::new(nodes)));
     Ok(errors(&lifecycle.validate(&config).await?))
@@ -167,7 +154,8 @@ async fn schematic_error(plugin: &Plugin, yaml: &str) -> Result<String, Failure>
 
 #[tokio::test]
 async fn a_schematic_is_accepted_up_to_the_limits() -> Outcome {
-    // The keys have 28 bytes, so the scalars have 4 MiB with 63 aliases and a first argument of 36 bytes.
+    // The keys have 28 bytes, so the scalars have 4 MiB with 63 aliases and a first argument of 36
+    // bytes.
     let arguments = |first_bytes: usize, aliases: usize| {
         format!(
             "customization:\n  extraKernelArgs: [{}, &a {}{}]\n",
@@ -179,26 +167,11 @@ async fn a_schematic_is_accepted_up_to_the_limits() -> Outcome {
     let plugin = capped()?.plugin().await?;
     assert_eq!(schematic_error(&plugin, &arguments(36, 63)).await?, "");
     for (yaml, why) in [
-        (
-            arguments(37, 63),
-            "4194305 bytes after alias expansion, but the limit is 4194304",
-        ),
-        (
-            arguments(1, 19_000),
-            "bytes after alias expansion, but the limit is 4194304",
-        ),
-        (
-            "#".repeat((4 << 20) + 1),
-            "4194305 bytes, but the limit is 4194304",
-        ),
-        (
-            "- x\n".repeat(20_000),
-            "20001 nodes, but the limit is 20000",
-        ),
-        (
-            "- ".repeat(100_000),
-            "65 levels of nesting, but the limit is 64",
-        ),
+        (arguments(37, 63), "4194305 bytes after alias expansion, but the limit is 4194304"),
+        (arguments(1, 19_000), "bytes after alias expansion, but the limit is 4194304"),
+        ("#".repeat((4 << 20) + 1), "4194305 bytes, but the limit is 4194304"),
+        ("- x\n".repeat(20_000), "20001 nodes, but the limit is 20000"),
+        ("- ".repeat(100_000), "65 levels of nesting, but the limit is 64"),
     ] {
         let refused = schematic_error(&plugin, &yaml).await?;
         assert!(refused.contains(why), "{why}: {refused}");

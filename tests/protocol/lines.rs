@@ -9,10 +9,7 @@ const SECRETS: [&str; 4] = ["private_key", "passphrase", "password", "sudo_passw
 
 #[tokio::test]
 async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
-    let plugin = start(Trust::Mutual)?
-        .env("TF_LOG", "trace")
-        .plugin()
-        .await?;
+    let plugin = start(Trust::Mutual)?.env("TF_LOG", "trace").plugin().await?;
     let secrets = SECRETS.map(|name| (name, Value::string(format!("planted-{name}"))));
     configure(&plugin, secrets).await?;
     let (mut lifecycle, config) = ca_with_short_timeout(&plugin).await?;
@@ -24,19 +21,9 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
     let leaks = |text: &str| text.contains("planted");
     let bytes = |bytes: &[u8]| leaks(&String::from_utf8_lossy(bytes));
     assert!(!leaks(&format!("{planned:?}{applied:?}{observed:?}")));
-    assert!(
-        ![&applied.private, &observed.private]
-            .iter()
-            .any(|private| bytes(private))
-    );
-    for state in [
-        planned.response.planned_state,
-        applied.new_state,
-        observed.new_state,
-    ] {
-        assert!(!bytes(
-            &state.map(|state| state.msgpack).unwrap_or_default()
-        ));
+    assert!(![&applied.private, &observed.private].iter().any(|private| bytes(private)));
+    for state in [planned.response.planned_state, applied.new_state, observed.new_state] {
+        assert!(!bytes(&state.map(|state| state.msgpack).unwrap_or_default()));
     }
     assert!(ended.log.len() > 3, "each call is logged: {:#?}", ended.log);
     for line in &ended.log {

@@ -45,25 +45,15 @@ async fn validation_accepts_unknown_values() -> Outcome {
 
 #[tokio::test]
 async fn validation_needs_no_configured_provider_and_names_the_users_attribute() -> Outcome {
-    let plugin = crate::provider::start(tests::client::Trust::Mutual)?
-        .plugin()
-        .await?;
+    let plugin = crate::provider::start(tests::client::Trust::Mutual)?.plugin().await?;
     let mut lifecycle = Lifecycle::new(&plugin, "etcd_step_ca").await?;
     let node = |member| nodes([(member, Value::string("10.0.1.10"))]);
     for (name, nodes, place) in [
         ("Not a name", node("host"), ".name:"),
-        (
-            "main",
-            node("hots"),
-            ".nodes: Unknown attribute \"hots\" in node \"1\"",
-        ),
+        ("main", node("hots"), ".nodes: Unknown attribute \"hots\" in node \"1\""),
         // All errors are reported together.
         ("Not a name", node("hots"), ".name:"),
-        (
-            "Not a name",
-            node("hots"),
-            ".nodes: Unknown attribute \"hots\" in node \"1\"",
-        ),
+        ("Not a name", node("hots"), ".nodes: Unknown attribute \"hots\" in node \"1\""),
     ] {
         let config = lifecycle.config([
             ("name", Value::string(name)),
@@ -71,10 +61,7 @@ async fn validation_needs_no_configured_provider_and_names_the_users_attribute()
             ("active_node", Value::string("1")),
         ]);
         let errors = errors(&lifecycle.validate(&config).await?);
-        assert!(
-            errors.iter().any(|error| error.starts_with(place)),
-            "{place} in {errors:#?}"
-        );
+        assert!(errors.iter().any(|error| error.starts_with(place)), "{place} in {errors:#?}");
     }
     plugin.shutdown().await?;
     Ok(())
@@ -102,12 +89,7 @@ async fn two_processes_plan_the_same_bytes() -> Outcome {
         config.set(attribute, value);
         let updated = lifecycle.request_plan(&config).await?;
         lifecycle.in_process(&one)?;
-        assert_eq!(
-            lifecycle.request_plan(&config).await?,
-            updated,
-            "{}",
-            lifecycle.type_name
-        );
+        assert_eq!(lifecycle.request_plan(&config).await?, updated, "{}", lifecycle.type_name);
     }
     one.shutdown().await?;
     other.shutdown().await?;
@@ -146,17 +128,9 @@ async fn state_survives_unreachable_hosts() -> Outcome {
         lifecycle.stored.private = planned.response.planned_private;
         lifecycle.stored.identity = planned.response.planned_identity;
         let before = lifecycle.stored.clone();
-        assert!(
-            !lifecycle.refresh().await?.is_empty(),
-            "a diagnostic is reported"
-        );
+        assert!(!lifecycle.refresh().await?.is_empty(), "a diagnostic is reported");
         let observed = lifecycle.stored.clone();
-        assert_eq!(
-            observed.state.get("id"),
-            before.state.get("id"),
-            "{}",
-            lifecycle.type_name
-        );
+        assert_eq!(observed.state.get("id"), before.state.get("id"), "{}", lifecycle.type_name);
         assert_eq!(observed.identity, before.identity);
         lifecycle.refresh().await?;
         assert_eq!(lifecycle.stored, observed, "nothing changes by itself");
@@ -168,32 +142,21 @@ async fn state_survives_unreachable_hosts() -> Outcome {
 #[tokio::test]
 async fn nodes_come_in_every_form_that_core_sends() -> Outcome {
     let plugin = running().await?;
-    let promised = Value::Unknown(Box::new(Refinement {
-        null: Some(false),
-        ..Refinement::default()
-    }));
+    let promised =
+        Value::Unknown(Box::new(Refinement { null: Some(false), ..Refinement::default() }));
     let (mut lifecycle, config) = cluster(&plugin).await?;
     let host = |value| ("host", value);
     let reported = |ty, value| Value::Dynamic(Box::new((ty, value)));
     let object = Type::object([("host", Type::String), ("address", Type::String)]);
-    let member = [
-        host(Value::string("127.0.0.1")),
-        ("address", Value::string("10.0.1.10")),
-    ];
+    let member = [host(Value::string("127.0.0.1")), ("address", Value::string("10.0.1.10"))];
     let member = Value::object(member);
     for nodes in [
         Value::unknown(),
         reported(Type::map(object.clone()), Value::unknown()),
-        reported(
-            Type::map(object.clone()),
-            Value::object([("1", Value::unknown())]),
-        ),
+        reported(Type::map(object.clone()), Value::object([("1", Value::unknown())])),
         reported(Type::map(object), Value::object([("1", member)])),
         nodes([host(promised)]),
-        nodes([
-            host(Value::string("10.0.1.10")),
-            ("port", Value::string("22")),
-        ]),
+        nodes([host(Value::string("10.0.1.10")), ("port", Value::string("22"))]),
         nodes([host(Value::string("10.0.1.10")), ("port", Value::unknown())]),
     ] {
         let mut config = config.clone();
@@ -208,9 +171,7 @@ async fn nodes_come_in_every_form_that_core_sends() -> Outcome {
 
 #[tokio::test]
 async fn plans_with_an_unknown_provider_configuration() -> Outcome {
-    let plugin = crate::provider::start(tests::client::Trust::Mutual)?
-        .plugin()
-        .await?;
+    let plugin = crate::provider::start(tests::client::Trust::Mutual)?.plugin().await?;
     crate::provider::configure(&plugin, [("user", Value::unknown())]).await?;
     let (mut lifecycle, config) = ca(&plugin).await?;
     let planned = lifecycle.plan(&config).await?;
@@ -218,10 +179,7 @@ async fn plans_with_an_unknown_provider_configuration() -> Outcome {
     let observed = lifecycle.request_read().await?;
     assert!(errors(&observed.diagnostics).is_empty());
     let state = tests::client::read(observed.new_state.as_ref(), &lifecycle.ty)?;
-    assert_eq!(
-        state, lifecycle.stored.state,
-        "what cannot be read stays as it was"
-    );
+    assert_eq!(state, lifecycle.stored.state, "what cannot be read stays as it was");
     plugin.shutdown().await?;
     Ok(())
 }
@@ -237,18 +195,12 @@ async fn settings_invalid_for_a_new_cluster_warn_at_their_attribute() -> Outcome
     let refused = errors(&lifecycle.request_plan(&config).await?.diagnostics);
     // The process also reports it as another cluster on the same ports.
     let wrong = format!(".version: {FAULT}");
-    assert!(
-        refused.iter().any(|reported| reported.starts_with(&wrong)),
-        "{refused:?}"
-    );
+    assert!(refused.iter().any(|reported| reported.starts_with(&wrong)), "{refused:?}");
     lifecycle.stored.state = as_if_applied(&sound.state);
     lifecycle.stored.state.set("version", old);
     let reported = lifecycle.request_plan(&config).await?.diagnostics;
     assert_eq!(errors(&reported), [""; 0]);
-    assert!(
-        reported.iter().any(|reported| reported.summary == FAULT),
-        "{reported:?}"
-    );
+    assert!(reported.iter().any(|reported| reported.summary == FAULT), "{reported:?}");
     plugin.shutdown().await?;
     Ok(())
 }

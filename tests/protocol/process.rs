@@ -45,12 +45,7 @@ async fn accepts_only_the_callers_certificate() -> Outcome {
     for client in [None, Some(&untrusted)] {
         if let Ok(channel) = Plugin::channel(&plugin.line()?, client).await {
             let request = wire::get_provider_schema::Request {};
-            assert!(
-                ProviderClient::new(channel)
-                    .get_schema(request)
-                    .await
-                    .is_err()
-            );
+            assert!(ProviderClient::new(channel).get_schema(request).await.is_err());
         }
     }
     plugin.shutdown().await?;
@@ -70,15 +65,8 @@ async fn exits_with_core_and_cleans_up() -> Outcome {
         }
         let ended = plugin.ended().await?;
         assert!(ended.status.success(), "{ended:#?}");
-        assert_eq!(
-            ended.stdout, "",
-            "standard output is for the first line only"
-        );
-        assert_eq!(
-            ended.left,
-            Vec::<String>::new(),
-            "no socket and nothing else"
-        );
+        assert_eq!(ended.stdout, "", "standard output is for the first line only");
+        assert_eq!(ended.left, Vec::<String>::new(), "no socket and nothing else");
     }
     Ok(())
 }
@@ -110,32 +98,18 @@ async fn waiting() -> Result<Waiting, Failure> {
     planned.response.planned_state = Some(tests::client::write(&planned.state, &lifecycle.ty));
     let apply = tokio::spawn(async move {
         let response = lifecycle.request_apply(&config, &planned).await;
-        response
-            .map_err(|error| error.to_string())
-            .map(|response| (lifecycle.ty, response))
+        response.map_err(|error| error.to_string()).map(|response| (lifecycle.ty, response))
     });
     let (connection, _) = tokio::time::timeout(tests::client::DEADLINE, host.accept()).await??;
-    Ok(Waiting {
-        plugin,
-        apply,
-        _host: (host, connection),
-    })
+    Ok(Waiting { plugin, apply, _host: (host, connection) })
 }
 
 #[tokio::test]
 async fn stop_interrupts_an_apply_that_waits_for_an_unresponsive_host() -> Outcome {
-    let Waiting {
-        plugin,
-        apply,
-        _host,
-    } = waiting().await?;
+    let Waiting { plugin, apply, _host } = waiting().await?;
     plugin.calls()?.stop(wire::stop::Request {}).await?;
     let (ty, response) = tokio::time::timeout(tests::client::DEADLINE, apply).await???;
-    assert_eq!(
-        tests::client::errors(&response.diagnostics).len(),
-        1,
-        "{response:?}"
-    );
+    assert_eq!(tests::client::errors(&response.diagnostics).len(), 1, "{response:?}");
     let state = tests::client::read(response.new_state.as_ref(), &ty)?;
     assert!(state.is_null(), "nothing was made");
     plugin.shutdown().await?;

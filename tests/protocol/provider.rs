@@ -24,10 +24,7 @@ pub(crate) fn program() -> Result<PathBuf, Failure> {
 pub(crate) fn start(trust: Trust) -> Result<Start, Failure> {
     let start = Start::new(&program()?, trust)?;
     let home = start.temporary().to_owned();
-    Ok(start
-        .env("HOME", &home)
-        .env("XDG_CACHE_HOME", home.join("cache"))
-        .without("SSH_AUTH_SOCK"))
+    Ok(start.env("HOME", &home).env("XDG_CACHE_HOME", home.join("cache")).without("SSH_AUTH_SOCK"))
 }
 
 /// A running provider without SSH keys or known hosts.
@@ -50,19 +47,10 @@ pub(crate) async fn configure<const N: usize>(
     plugin: &Plugin,
     ssh: [(&str, Value); N],
 ) -> Result<(), Failure> {
-    let schema = plugin
-        .schemas()
-        .await?
-        .provider
-        .and_then(|schema| schema.block);
+    let schema = plugin.schemas().await?.provider.and_then(|schema| schema.block);
     let schema = schema.ok_or("the provider has a schema")?;
-    let nested = schema
-        .block_types
-        .iter()
-        .find(|nested| nested.type_name == "ssh");
-    let nested = nested
-        .and_then(|nested| nested.block.as_ref())
-        .ok_or("it has an ssh block")?;
+    let nested = schema.block_types.iter().find(|nested| nested.type_name == "ssh");
+    let nested = nested.and_then(|nested| nested.block.as_ref()).ok_or("it has an ssh block")?;
     let config = configuration(&schema, [("ssh", configuration(nested, ssh))]);
     let request = wire::configure::Request {
         terraform_version: "1.13.0".to_owned(),
@@ -83,10 +71,7 @@ pub(crate) fn nodes<const N: usize>(members: [(&str, Value); N]) -> Value {
         _ => Type::String,
     };
     let types = Type::Object(model::Object {
-        members: members
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), ty(value)))
-            .collect(),
+        members: members.iter().map(|(name, value)| ((*name).to_owned(), ty(value))).collect(),
         optional: Vec::new(),
     });
     let value = Value::object([("1", Value::object(members))]);
@@ -168,12 +153,7 @@ fn storage() -> Value {
 
 /// One of each resource that connects to a service, with every service unreachable.
 pub(crate) async fn each(plugin: &Plugin) -> Result<[(Lifecycle, Value); 4], Failure> {
-    Ok([
-        ca(plugin).await?,
-        cluster(plugin).await?,
-        artifact(plugin).await?,
-        copy(plugin).await?,
-    ])
+    Ok([ca(plugin).await?, cluster(plugin).await?, artifact(plugin).await?, copy(plugin).await?])
 }
 
 /// A cluster on a host that refuses connections, with certificates of a CA that is only planned.

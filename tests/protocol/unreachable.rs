@@ -45,19 +45,12 @@ async fn settings_are_stored_without_hosts_and_allow_destroy() -> Outcome {
         for name in ["deletion_protection", "forget_unreachable"] {
             config.set(name, Value::Bool(name == "forget_unreachable"));
             let planned = lifecycle.plan(&config).await?.state;
-            assert!(
-                planned.get("status").is_unknown(),
-                "a postcondition would stop it"
-            );
+            assert!(planned.get("status").is_unknown(), "a postcondition would stop it");
             lifecycle.apply(&config).await?;
             assert_eq!(lifecycle.stored.state.get(name), config.get(name));
         }
         // Before a removal Core plans an update.
-        assert!(
-            lifecycle.is_settled(&config).await?,
-            "{}",
-            lifecycle.type_name
-        );
+        assert!(lifecycle.is_settled(&config).await?, "{}", lifecycle.type_name);
         lifecycle.apply(&Value::Null).await?;
         assert!(lifecycle.stored.state.is_null());
     }
@@ -78,10 +71,7 @@ async fn a_query_refuses_invalid_hosts_and_fails_if_none_is_reachable() -> Outco
         for (hosts, words) in [
             (vec![], "at least one host"),
             (vec![host.clone(), Value::Null], "must not contain null"),
-            (
-                vec![Value::string("root@a")],
-                "\"root@a\" is not a hostname",
-            ),
+            (vec![Value::string("root@a")], "\"root@a\" is not a hostname"),
         ] {
             let refused = list.validate(&config(&hosts)).await?.concat();
             assert!(
@@ -92,10 +82,7 @@ async fn a_query_refuses_invalid_hosts_and_fails_if_none_is_reachable() -> Outco
         let events = list.events(&config(&[host])).await?;
         assert_eq!(events.len(), 1, "{events:?}");
         let failed = errors(&events[0].diagnostic).concat();
-        assert!(
-            failed.contains("no host is reachable: - 127.0.0.1 is unreachable"),
-            "{failed}"
-        );
+        assert!(failed.contains("no host is reachable: - 127.0.0.1 is unreachable"), "{failed}");
     }
     plugin.shutdown().await?;
     Ok(())

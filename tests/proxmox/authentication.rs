@@ -50,14 +50,9 @@ pub(crate) fn subject(
     is_upload: bool,
 ) -> Result<Subject, Reply> {
     let refused = |text: &str| Reply::bare(401, text);
-    let text = |name| {
-        headers
-            .get(name)
-            .and_then(|value: &header::HeaderValue| value.to_str().ok())
-    };
+    let text = |name| headers.get(name).and_then(|value: &header::HeaderValue| value.to_str().ok());
     let cookie = text(header::COOKIE).and_then(|text| {
-        text.split(';')
-            .find_map(|part| part.trim().strip_prefix("PVEAuthCookie="))
+        text.split(';').find_map(|part| part.trim().strip_prefix("PVEAuthCookie="))
     });
     if let Some(cookie) = cookie {
         let ticket = parameters::decode(cookie);
@@ -67,26 +62,17 @@ pub(crate) fn subject(
             .filter(|ticket| ticket.ends > Instant::now())
             .ok_or_else(|| refused("permission denied - invalid PVE ticket"))?;
         // An upload is the only change that is accepted without it.
-        let csrf = headers
-            .get("CSRFPreventionToken")
-            .and_then(|value| value.to_str().ok());
+        let csrf = headers.get("CSRFPreventionToken").and_then(|value| value.to_str().ok());
         if method != "GET" && !is_upload && csrf != Some(ticket.csrf.as_str()) {
             return Err(refused("Permission denied - invalid csrf token"));
         }
-        return Ok(Subject {
-            user: ticket.user.clone(),
-            token: None,
-        });
+        return Ok(Subject { user: ticket.user.clone(), token: None });
     }
     let token = text(header::AUTHORIZATION)
         .and_then(|text| text.strip_prefix("PVEAPIToken="))
         .ok_or_else(|| refused("No ticket"))?;
-    let (id, secret) = token
-        .split_once('=')
-        .ok_or_else(|| refused("unable to parse token"))?;
-    let (user, name) = id
-        .split_once('!')
-        .ok_or_else(|| refused("unable to parse token"))?;
+    let (id, secret) = token.split_once('=').ok_or_else(|| refused("unable to parse token"))?;
+    let (user, name) = id.split_once('!').ok_or_else(|| refused("unable to parse token"))?;
     let account = cluster
         .spec
         .accounts
@@ -104,10 +90,7 @@ pub(crate) fn subject(
     if token.secret != secret {
         return Err(refused("invalid token value!"));
     }
-    Ok(Subject {
-        user: user.to_owned(),
-        token: Some(name.to_owned()),
-    })
+    Ok(Subject { user: user.to_owned(), token: Some(name.to_owned()) })
 }
 
 /// `POST /access/ticket`: a ticket for a password, or for an older ticket.
@@ -136,12 +119,7 @@ pub(crate) fn log_in(cluster: &Cluster, fields: &BTreeMap<String, String>) -> An
         })));
     }
     // The signature has characters that a cookie needs encoded.
-    let text = format!(
-        "PVE:{user}:{:08X}::{:016x}{:016x}+/==",
-        upid::now_s(),
-        random(),
-        random()
-    );
+    let text = format!("PVE:{user}:{:08X}::{:016x}{:016x}+/==", upid::now_s(), random(), random());
     let csrf = format!("{:08X}:{:016x}", upid::now_s(), random());
     let answer = json!({
         "username": user,
@@ -150,13 +128,9 @@ pub(crate) fn log_in(cluster: &Cluster, fields: &BTreeMap<String, String>) -> An
         "clustername": "lab",
         "cap": { "access": {}, "dc": {}, "nodes": {}, "storage": {}, "vms": {} },
     });
-    cluster.tickets.held().insert(
-        text,
-        Ticket {
-            user: user.clone(),
-            csrf,
-            ends: Instant::now() + LIFETIME,
-        },
-    );
+    cluster
+        .tickets
+        .held()
+        .insert(text, Ticket { user: user.clone(), csrf, ends: Instant::now() + LIFETIME });
     Ok(Reply::data(answer))
 }

@@ -31,9 +31,7 @@ impl Authority {
         let mut params = dated(CertificateParams::new(Vec::new())?);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params
-            .distinguished_name
-            .push(DnType::CommonName, "Proxmox Virtual Environment");
+        params.distinguished_name.push(DnType::CommonName, "Proxmox Virtual Environment");
         let certificate = params.self_signed(&key)?;
         Ok(Self {
             issuer: Issuer::new(params, key),
@@ -44,14 +42,8 @@ impl Authority {
 
     pub(crate) fn leaf(&self, node: &str) -> Result<Leaf, rcgen::Error> {
         let key = KeyPair::generate()?;
-        let mut params = dated(CertificateParams::new([
-            node.to_owned(),
-            "localhost".to_owned(),
-        ])?);
-        for address in [
-            IpAddr::V4(Ipv4Addr::LOCALHOST),
-            IpAddr::V6(Ipv6Addr::LOCALHOST),
-        ] {
+        let mut params = dated(CertificateParams::new([node.to_owned(), "localhost".to_owned()])?);
+        for address in [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)] {
             params.subject_alt_names.push(SanType::IpAddress(address));
         }
         params.distinguished_name.push(DnType::CommonName, node);

@@ -63,11 +63,8 @@ pub(crate) struct Cluster {
 }
 
 /// Content kinds that are files, with their folder.
-const FOLDERS: [(&str, &str); 3] = [
-    ("iso", "template/iso"),
-    ("vztmpl", "template/cache"),
-    ("import", "import"),
-];
+const FOLDERS: [(&str, &str); 3] =
+    [("iso", "template/iso"), ("vztmpl", "template/cache"), ("import", "import")];
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -116,8 +113,7 @@ impl Cluster {
     }
 
     pub(crate) fn received(&self, bytes: usize) -> u64 {
-        self.received_bytes
-            .fetch_add(bytes as u64, Ordering::Relaxed)
+        self.received_bytes.fetch_add(bytes as u64, Ordering::Relaxed)
     }
 
     // --- permissions
@@ -153,10 +149,7 @@ impl Cluster {
     // --- storages
 
     pub(crate) fn storage(&self, id: &str) -> Option<Storage> {
-        self.storages()
-            .iter()
-            .find(|storage| storage.id == id)
-            .cloned()
+        self.storages().iter().find(|storage| storage.id == id).cloned()
     }
 
     /// The storage if this node may use it (`storage_check_enabled`).
@@ -348,18 +341,10 @@ pub(crate) fn format(content: &str, name: &str) -> Option<&'static str> {
     let lower = name.to_ascii_lowercase();
     let table: &[(&str, &str)] = match content {
         "iso" => &[(".iso", "iso"), (".img", "iso")],
-        "vztmpl" => &[
-            (".tar.gz", "tgz"),
-            (".tar.xz", "txz"),
-            (".tar.zst", "tzst"),
-            (".tar.bz2", "tbz2"),
-        ],
-        "import" => &[
-            (".ova", "ova"),
-            (".qcow2", "qcow2"),
-            (".raw", "raw"),
-            (".vmdk", "vmdk"),
-        ],
+        "vztmpl" => {
+            &[(".tar.gz", "tgz"), (".tar.xz", "txz"), (".tar.zst", "tzst"), (".tar.bz2", "tbz2")]
+        }
+        "import" => &[(".ova", "ova"), (".qcow2", "qcow2"), (".raw", "raw"), (".vmdk", "vmdk")],
         _ => &[],
     };
     let compared = if content == "import" { name } else { &lower };
@@ -375,11 +360,7 @@ fn disk_use(directory: &Path) -> u64 {
         for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let data = entry.metadata()?;
-            sum += if data.is_dir() {
-                disk_use(&entry.path())
-            } else {
-                data.blocks() * 512
-            };
+            sum += if data.is_dir() { disk_use(&entry.path()) } else { data.blocks() * 512 };
         }
         Ok(sum)
     };

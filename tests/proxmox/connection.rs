@@ -40,10 +40,7 @@ pub(crate) async fn handle(
 ) -> Result<Response<Full<Bytes>>, Cut> {
     let method = request.method().as_str().to_owned();
     let path = request.uri().path().to_owned();
-    let shown = request
-        .uri()
-        .path_and_query()
-        .map_or(path.as_str(), |both| both.as_str());
+    let shown = request.uri().path_and_query().map_or(path.as_str(), |both| both.as_str());
     let shown = shown.strip_prefix("/api2/json").unwrap_or(shown).to_owned();
     let effect = cluster.faults().of_call(&method, &shown, &node);
     if effect == Some(Effect::Silence) {
@@ -60,19 +57,15 @@ pub(crate) async fn handle(
             answer(&cluster, &node, &method, &path, cut_after, request).await
         }
     };
-    let reply = answer
-        .map(|answer| answer.unwrap_or_else(|reply| reply))
-        .ok()
-        .filter(|_| !is_answer_cut);
+    let reply =
+        answer.map(|answer| answer.unwrap_or_else(|reply| reply)).ok().filter(|_| !is_answer_cut);
     cluster.call_log().push(LoggedCall {
         node,
         method,
         path: shown,
         status: reply.as_ref().map_or(0, |reply| reply.status),
     });
-    reply
-        .map(|reply| reply.into_response(cluster.spec.has_message_in_body, is_kept))
-        .ok_or(Cut)
+    reply.map(|reply| reply.into_response(cluster.spec.has_message_in_body, is_kept)).ok_or(Cut)
 }
 
 /// Returns the response, and whether the connection may be reused.
@@ -102,10 +95,7 @@ async fn answer(
     let Some(below) = decoded.strip_prefix("/api2/") else {
         return bare(501, format!("no such file '{decoded}'"));
     };
-    let (format, below) = below
-        .trim_start_matches('/')
-        .split_once('/')
-        .unwrap_or((below, ""));
+    let (format, below) = below.trim_start_matches('/').split_once('/').unwrap_or((below, ""));
     if format != "json" {
         return bare(501, format!("no formatter for uri /{below}, {format}"));
     }
@@ -130,10 +120,8 @@ async fn answer(
     if let (Some((target, storage)), Some(subject)) = (upload, &subject)
         && length > 0
     {
-        let answer = take_upload(
-            cluster, subject, node, target, storage, query, cut_after, request,
-        )
-        .await;
+        let answer =
+            take_upload(cluster, subject, node, target, storage, query, cut_after, request).await;
         return (answer, false);
     }
     if cut_after.is_some() {
@@ -149,13 +137,7 @@ async fn answer(
         Ok(parameters) => parameters,
         Err(answer) => return (answer.map(Err), false),
     };
-    let call = Call {
-        cluster,
-        entry_node: node,
-        method,
-        segments: &segments,
-        parameters,
-    };
+    let call = Call { cluster, entry_node: node, method, segments: &segments, parameters };
     (Ok(call.answer(subject.as_ref()).await), true)
 }
 
@@ -197,11 +179,8 @@ async fn form(
         return Err(Ok(Reply::bare(506, text)));
     }
     let limit = usize::try_from(MOST_FORM).unwrap_or(usize::MAX);
-    let body = Limited::new(request.into_body(), limit)
-        .collect()
-        .await
-        .map_err(|_| Err(Cut))?
-        .to_bytes();
+    let body =
+        Limited::new(request.into_body(), limit).collect().await.map_err(|_| Err(Cut))?.to_bytes();
     let text = String::from_utf8_lossy(&body);
     let mut form = if kind == "application/json" {
         let fields: serde_json::Map<String, serde_json::Value> =
@@ -241,32 +220,23 @@ async fn take_upload(
     }
     // pveproxy throws an uncaught exception here, and does not respond until its timeout.
     let (kind, boundary) = content_type(request.headers());
-    let boundary = boundary
-        .filter(|_| kind == "multipart/form-data")
-        .ok_or(Cut)?;
+    let boundary = boundary.filter(|_| kind == "multipart/form-data").ok_or(Cut)?;
     let body = request.into_body();
-    let received = upload::receive(
-        cluster, entry_node, target, &boundary, query, cut_after, body,
-    )
-    .await;
+    let received =
+        upload::receive(cluster, entry_node, target, &boundary, query, cut_after, body).await;
     let received = match received {
         Ok(received) => received,
         Err(Lost::Refused(reply)) => return Ok(Err(reply)),
         Err(Lost::Cut) => return Err(Cut),
     };
-    let target = if target == "localhost" {
-        entry_node
-    } else {
-        target
-    };
+    let target = if target == "localhost" { entry_node } else { target };
     if !cluster.spec.nodes.iter().any(|known| known == target) {
         return Ok(Err(Reply::thrown(format!(
-            "hostname lookup '{target}' failed - failed to get address info for: {target}: Name or service not known"
+            "hostname lookup '{target}' failed - failed to get address info for: {target}: Name \
+             or service not known"
         ))));
     }
-    Ok(upload::accept(
-        cluster, subject, entry_node, target, storage, received,
-    ))
+    Ok(upload::accept(cluster, subject, entry_node, target, storage, received))
 }
 
 /// The number of uploads in progress.

@@ -39,10 +39,7 @@ pub(crate) fn attributes(
     cluster.require_read(subject, &found.storage.id)?;
     cluster.active(&found.storage.id, node)?;
     let Ok(data) = fs::metadata(&found.path) else {
-        let text = format!(
-            "volume_size_info on '{}' failed - no format",
-            found.volume_id
-        );
+        let text = format!("volume_size_info on '{}' failed - no format", found.volume_id);
         return Err(Reply::thrown(text));
     };
     Ok(Reply::data(json!({
@@ -71,10 +68,7 @@ pub(crate) async fn delete(
     let id = found.storage.id.clone();
     let task = cluster.start(node, "imgdel", &id, subject, |task, _| async move {
         if fs::remove_file(&found.path).is_err() {
-            task.log_line(format!(
-                "disk image '{}' does not exist",
-                found.path.display()
-            ));
+            task.log_line(format!("disk image '{}' does not exist", found.path.display()));
         }
         task.log_line(format!("Removed volume '{}'", found.volume_id));
         Ok(())

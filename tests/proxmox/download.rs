@@ -20,14 +20,8 @@ use crate::{
     task::Task,
 };
 
-const KNOWN: [&str; 6] = [
-    "url",
-    "content",
-    "filename",
-    "checksum",
-    "checksum-algorithm",
-    "verify-certificates",
-];
+const KNOWN: [&str; 6] =
+    ["url", "content", "filename", "checksum", "checksum-algorithm", "verify-certificates"];
 
 /// Starts the download.
 pub(crate) fn start(
@@ -60,9 +54,8 @@ pub(crate) fn start(
     cluster.active(storage, node)?;
     let worker = Arc::clone(cluster);
     let id = place.name.clone();
-    let task = cluster.start(node, "download", &id, subject, |task, end| {
-        fetch(worker, task, place, fields, end)
-    });
+    let task = cluster
+        .start(node, "download", &id, subject, |task, end| fetch(worker, task, place, fields, end));
     Ok(Reply::data(json!(task.upid.text)))
 }
 
@@ -96,29 +89,24 @@ async fn fetch(
     task.log_line(format!("downloading {url} to {}", target.display()));
     if target.is_file() {
         let Some((expected, algorithm)) = expected else {
-            return Err(format!(
-                "refusing to override existing file '{}'",
-                target.display()
-            ));
+            return Err(format!("refusing to override existing file '{}'", target.display()));
         };
         let got = checksum::of_file(target, algorithm)?;
         if got.eq_ignore_ascii_case(expected) {
-            task.log_line("calculating checksum of existing file...OK, got correct file already, no need to download");
+            task.log_line(
+                "calculating checksum of existing file...OK, got correct file already, no need to \
+                 download",
+            );
             return Ok(());
         }
         task.log_line("calculating checksum of existing file...");
-        return Err(format!(
-            "checksum mismatch: got '{got}' != expect '{expected}', aborting"
-        ));
+        return Err(format!("checksum mismatch: got '{got}' != expect '{expected}', aborting"));
     }
     if let Some(folder) = target.parent() {
         fs::create_dir_all(folder).map_err(|error| error.to_string())?;
     }
-    let temporary = Temporary(PathBuf::from(format!(
-        "{}.tmp_dwnl.{}",
-        target.display(),
-        task.upid.pid
-    )));
+    let temporary =
+        Temporary(PathBuf::from(format!("{}.tmp_dwnl.{}", target.display(), task.upid.pid)));
     let halfway = match end {
         Some(TaskEnd::Halfway(error)) => Some(error),
         _ => None,
@@ -131,19 +119,14 @@ async fn fetch(
         let got = checksum::of_file(&temporary.0, algorithm)?;
         if !got.eq_ignore_ascii_case(expected) {
             task.log_line("calculating checksum...");
-            return Err(format!(
-                "checksum mismatch: got '{got}' != expect '{expected}'"
-            ));
+            return Err(format!("checksum mismatch: got '{got}' != expect '{expected}'"));
         }
         task.log_line("calculating checksum...OK, checksum verified");
     }
     fs::rename(&temporary.0, target)
         .map_err(|error| format!("unable to rename temporary file: {error}"))?;
     cluster.hide(target);
-    task.log_line(format!(
-        "download of '{url}' to '{}' finished",
-        target.display()
-    ));
+    task.log_line(format!("download of '{url}' to '{}' finished", target.display()));
     Ok(())
 }
 
@@ -212,14 +195,10 @@ pub(crate) async fn metadata(
     check_url(fields)?;
     cluster.require_network(subject, node)?;
     let url = &fields["url"];
-    let response = client(cluster, fields)
-        .head(url)
-        .send()
-        .await
-        .map_err(|error| {
-            let text = format!("invalid server response: '500 {}'", error.without_url());
-            Reply::thrown(text)
-        })?;
+    let response = client(cluster, fields).head(url).send().await.map_err(|error| {
+        let text = format!("invalid server response: '500 {}'", error.without_url());
+        Reply::thrown(text)
+    })?;
     let status = response.status();
     if status.as_u16() != 200 {
         let text = format!("invalid server response: '{status}'");

@@ -32,13 +32,7 @@ pub enum Effect {
 impl Fault {
     /// A fault of the next call whose path contains this.
     pub fn once(path: &str, effect: Effect) -> Self {
-        Self {
-            method: None,
-            path: path.to_owned(),
-            node: None,
-            times: 1,
-            effect,
-        }
+        Self { method: None, path: path.to_owned(), node: None, times: 1, effect }
     }
 
     /// Applies the fault to this many calls.
@@ -105,14 +99,8 @@ impl Faults {
     pub(crate) fn of_call(&mut self, method: &str, path: &str, node: &str) -> Option<Effect> {
         let index = self.calls.iter().position(|fault| {
             path.contains(&fault.path)
-                && fault
-                    .method
-                    .as_deref()
-                    .is_none_or(|expected| expected == method)
-                && fault
-                    .node
-                    .as_deref()
-                    .is_none_or(|expected| expected == node)
+                && fault.method.as_deref().is_none_or(|expected| expected == method)
+                && fault.node.as_deref().is_none_or(|expected| expected == node)
         })?;
         let fault = &mut self.calls[index];
         let effect = fault.effect.clone();
@@ -124,16 +112,11 @@ impl Faults {
     }
 
     pub(crate) fn of_task(&mut self, kind: &str) -> Option<TaskEnd> {
-        let index = self
-            .task_ends
-            .iter()
-            .position(|(expected, _)| expected == kind)?;
+        let index = self.task_ends.iter().position(|(expected, _)| expected == kind)?;
         Some(self.task_ends.remove(index).1)
     }
 
     pub(crate) fn is_offline(&self, storage: &str, node: &str) -> bool {
-        self.offline
-            .get(storage)
-            .is_some_and(|nodes| nodes.is_empty() || nodes.contains(node))
+        self.offline.get(storage).is_some_and(|nodes| nodes.is_empty() || nodes.contains(node))
     }
 }

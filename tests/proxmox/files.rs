@@ -47,17 +47,11 @@ async fn give(mut stream: TcpStream, bytes: Arc<[u8]>) {
         }
     }
     let Some(first) = lines.first() else { return };
-    let is_missing = first
-        .split(' ')
-        .nth(1)
-        .is_some_and(|path| path.ends_with("missing"));
+    let is_missing = first.split(' ').nth(1).is_some_and(|path| path.ends_with("missing"));
     let head = if is_missing {
         "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".to_owned()
     } else {
-        format!(
-            "HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-            bytes.len()
-        )
+        format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", bytes.len())
     };
     // The peer may disconnect at any time.
     let _ = stream.write_all(head.as_bytes()).await;

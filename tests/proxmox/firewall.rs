@@ -89,9 +89,9 @@ pub(crate) fn answer(call: &Call<'_>, subject: &Subject, rest: &[&str]) -> Answe
             }
             Ok(done())
         }
-        ("GET", ["groups"]) => Ok(listed(&firewall.groups, "group", |group| {
-            group.comment.as_ref()
-        })),
+        ("GET", ["groups"]) => {
+            Ok(listed(&firewall.groups, "group", |group| group.comment.as_ref()))
+        }
         ("POST", ["groups"]) => {
             let name = claim(&mut firewall.groups, "group", "Security group", query)?;
             let group = firewall.groups.entry(name).or_default();
@@ -127,10 +127,7 @@ fn of_set(
                 let text = format!("address '{cidr}' already exists");
                 return Err(Reply::parameter("cidr", &text));
             }
-            let entry = values(
-                query,
-                &[("cidr", false), ("comment", false), ("nomatch", true)],
-            )?;
+            let entry = values(query, &[("cidr", false), ("comment", false), ("nomatch", true)])?;
             set.networks.insert(cidr.to_owned(), Value::Object(entry));
             Ok(done())
         }
@@ -155,12 +152,7 @@ fn of_group(
     rest: &[&str],
 ) -> Answer {
     let query = &call.parameters;
-    let Firewall {
-        sets,
-        groups,
-        datacenter,
-        ..
-    } = &mut *firewall;
+    let Firewall { sets, groups, datacenter, .. } = &mut *firewall;
     let (group, name) = match name {
         Some(name) => (
             groups
@@ -224,9 +216,7 @@ fn of_group(
             groups.remove(name);
             Ok(done())
         }
-        ("DELETE", None) => Err(Reply::thrown(format!(
-            "Security group '{name}' is not empty"
-        ))),
+        ("DELETE", None) => Err(Reply::thrown(format!("Security group '{name}' is not empty"))),
         _ => Err(call.unknown()),
     }
 }
@@ -243,15 +233,10 @@ fn done() -> Reply {
 /// The given properties of a rule. The IP sets that it refers to must exist.
 fn rule(query: &Parameters, sets: &BTreeMap<String, Set>) -> Result<Map<String, Value>, Reply> {
     for property in ["source", "dest"] {
-        let set = query
-            .get(property)
-            .and_then(|value| value.strip_prefix('+'));
+        let set = query.get(property).and_then(|value| value.strip_prefix('+'));
         let set = set.map(|set| set.strip_prefix("dc/").unwrap_or(set));
         if let Some(set) = set.filter(|set| !sets.contains_key(*set)) {
-            return Err(Reply::parameter(
-                property,
-                &format!("no such ipset '{set}'"),
-            ));
+            return Err(Reply::parameter(property, &format!("no such ipset '{set}'")));
         }
     }
     let mut query = query.clone();

@@ -128,9 +128,7 @@ impl<W: Write> Form<W> {
         self.buffer.drain(..rest);
         self.drop_head();
         if let Some((end, _)) = self.delimiter(0) {
-            let value = String::from_utf8_lossy(&self.buffer[..end])
-                .trim()
-                .to_owned();
+            let value = String::from_utf8_lossy(&self.buffer[..end]).trim().to_owned();
             self.buffer.drain(..end);
             self.fields.insert(name.to_owned(), value);
         }
@@ -171,9 +169,8 @@ impl<W: Write> Form<W> {
                 "wrong field name '{name}' for file upload, expected 'filename'"
             )));
         }
-        let file_name = String::from_utf8_lossy(&self.buffer[file_from..file_end])
-            .trim()
-            .to_owned();
+        let file_name =
+            String::from_utf8_lossy(&self.buffer[file_from..file_end]).trim().to_owned();
         self.fields.insert("filename".to_owned(), file_name);
         self.buffer.drain(..file_end + 1 + line_end);
         self.drop_head();
@@ -194,10 +191,7 @@ impl<W: Write> Form<W> {
         let (mut end, is_complete) = match find(&self.buffer, close.as_bytes(), 0) {
             Some(end) => (end, true),
             // The boundary, its dashes and two line ends.
-            None => (
-                self.buffer.len().saturating_sub(self.boundary.len() + 8),
-                false,
-            ),
+            None => (self.buffer.len().saturating_sub(self.boundary.len() + 8), false),
         };
         if is_complete {
             end -= usize::from(self.buffer[..end].ends_with(b"\n"));
@@ -216,9 +210,7 @@ fn form_data(disposition: &[u8]) -> Result<(), Broken> {
         return Ok(());
     }
     let text = String::from_utf8_lossy(disposition);
-    Err(Broken(format!(
-        "wrong Content-Disposition '{text}' in multipart, expected 'form-data'"
-    )))
+    Err(Broken(format!("wrong Content-Disposition '{text}' in multipart, expected 'form-data'")))
 }
 
 fn find(bytes: &[u8], expected: &[u8], from: usize) -> Option<usize> {
@@ -275,7 +267,9 @@ mod tests {
 
     fn file(content: &str) -> String {
         format!(
-            "--B\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"x.iso\"\r\nContent-Type: application/octet-stream\r\n\r\n{content}\r\n--B--\r\n"
+            "--B\r\nContent-Disposition: form-data; name=\"filename\"; \
+             filename=\"x.iso\"\r\nContent-Type: \
+             application/octet-stream\r\n\r\n{content}\r\n--B--\r\n"
         )
     }
 
@@ -324,8 +318,10 @@ mod tests {
     #[test]
     fn a_file_part_must_begin_with_its_disposition_and_have_another_line() {
         let other_first = file("data").replace(
-            "--B\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"x.iso\"\r\nContent-Type: application/octet-stream\r\n",
-            "--B\r\nContent-Type: application/octet-stream\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"x.iso\"\r\n",
+            "--B\r\nContent-Disposition: form-data; name=\"filename\"; \
+             filename=\"x.iso\"\r\nContent-Type: application/octet-stream\r\n",
+            "--B\r\nContent-Type: application/octet-stream\r\nContent-Disposition: form-data; \
+             name=\"filename\"; filename=\"x.iso\"\r\n",
         );
         let (_, _, is_complete) =
             read(&(field("content", "iso") + &other_first), 4096).expect("a form");

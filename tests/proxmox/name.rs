@@ -41,10 +41,7 @@ pub(crate) fn check(fields: &Parameters) -> Result<(), Reply> {
     }
     let algorithms = ["md5", "sha1", "sha224", "sha256", "sha384", "sha512"];
     parameters::one_of(fields, "checksum-algorithm", &algorithms)?;
-    for (name, other) in [
-        ("checksum", "checksum-algorithm"),
-        ("checksum-algorithm", "checksum"),
-    ] {
+    for (name, other) in [("checksum", "checksum-algorithm"), ("checksum-algorithm", "checksum")] {
         if fields.contains_key(name) && !fields.contains_key(other) {
             let text = format!("missing property - '{name}' requires this property");
             return Err(Reply::parameter(other, &text));
@@ -69,14 +66,9 @@ pub(crate) fn place(
         };
         return Err(Reply::parameter("filename", text));
     }
-    let folder = cluster
-        .folder(storage, node, &content)
-        .ok_or_else(|| Reply::thrown("no folder"))?;
-    Ok(Place {
-        path: folder.join(&name),
-        content,
-        name,
-    })
+    let folder =
+        cluster.folder(storage, node, &content).ok_or_else(|| Reply::thrown("no folder"))?;
+    Ok(Place { path: folder.join(&name), content, name })
 }
 
 #[cfg(test)]

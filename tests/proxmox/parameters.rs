@@ -41,10 +41,7 @@ pub(crate) fn parse(text: &str) -> Parameters {
 
 /// Rejects unknown parameters.
 pub(crate) fn only(parameters: &Parameters, known: &[&str]) -> Result<(), Reply> {
-    match parameters
-        .keys()
-        .find(|name| !known.contains(&name.as_str()))
-    {
+    match parameters.keys().find(|name| !known.contains(&name.as_str())) {
         None => Ok(()),
         Some(name) => Err(Reply::parameter(
             name,

@@ -41,11 +41,7 @@ const ALL: [&str; 14] = [
 
 /// The privileges of a subject on an object.
 pub(crate) fn effective(spec: &Spec, subject: &Subject, path: &str) -> BTreeSet<String> {
-    let Some(account) = spec
-        .accounts
-        .iter()
-        .find(|account| account.user == subject.user)
-    else {
+    let Some(account) = spec.accounts.iter().find(|account| account.user == subject.user) else {
         return BTreeSet::new();
     };
     let own = if subject.user == ROOT {
@@ -53,10 +49,8 @@ pub(crate) fn effective(spec: &Spec, subject: &Subject, path: &str) -> BTreeSet<
     } else {
         nearest(&account.grants, path)
     };
-    let token = subject
-        .token
-        .as_ref()
-        .and_then(|id| account.tokens.iter().find(|token| token.id == *id));
+    let token =
+        subject.token.as_ref().and_then(|id| account.tokens.iter().find(|token| token.id == *id));
     match token.and_then(|token| token.grants.as_ref()) {
         Some(grants) => own.intersection(&nearest(grants, path)).cloned().collect(),
         None => own,
@@ -93,15 +87,8 @@ mod tests {
             ],
             ..Spec::default()
         };
-        let subject = Subject {
-            user: "ci@pve".to_owned(),
-            token: None,
-        };
-        let on = |path| {
-            effective(&spec, &subject, path)
-                .into_iter()
-                .collect::<Vec<_>>()
-        };
+        let subject = Subject { user: "ci@pve".to_owned(), token: None };
+        let on = |path| effective(&spec, &subject, path).into_iter().collect::<Vec<_>>();
         assert_eq!(on("/storage/x"), ["Datastore.Audit"]);
         assert_eq!(on("/storage/y"), ["Sys.Audit"]);
         assert_eq!(on("/"), ["Sys.Audit"]);

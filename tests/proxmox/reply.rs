@@ -24,40 +24,22 @@ pub(crate) type Answer = Result<Reply, Reply>;
 
 impl Reply {
     pub(crate) fn data(data: Value) -> Self {
-        Self {
-            status: 200,
-            reason: None,
-            data: Some(data),
-            errors: BTreeMap::new(),
-            total: None,
-        }
+        Self { status: 200, reason: None, data: Some(data), errors: BTreeMap::new(), total: None }
     }
 
     /// One page of a list.
     pub(crate) fn part(data: Value, total: usize) -> Self {
-        Self {
-            total: Some(total),
-            ..Self::data(data)
-        }
+        Self { total: Some(total), ..Self::data(data) }
     }
 
     /// A response of the HTTP layer, with a reason and no body.
     pub(crate) fn bare(status: u16, reason: impl Into<String>) -> Self {
-        Self {
-            status,
-            reason: Some(reason.into()),
-            data: None,
-            ..Self::data(Value::Null)
-        }
+        Self { status, reason: Some(reason.into()), data: None, ..Self::data(Value::Null) }
     }
 
     /// The response to a Perl exception.
     pub(crate) fn thrown(reason: impl Into<String>) -> Self {
-        Self {
-            status: 500,
-            reason: Some(reason.into()),
-            ..Self::data(Value::Null)
-        }
+        Self { status: 500, reason: Some(reason.into()), ..Self::data(Value::Null) }
     }
 
     /// The response to an invalid parameter.
@@ -73,11 +55,7 @@ impl Reply {
     /// The response to a missing privilege.
     pub(crate) fn forbidden(path: &str, privileges: &[&str]) -> Self {
         let text = format!("Permission check failed ({path}, {})", privileges.join("|"));
-        Self {
-            status: 403,
-            reason: Some(text),
-            ..Self::data(Value::Null)
-        }
+        Self { status: 403, reason: Some(text), ..Self::data(Value::Null) }
     }
 
     /// Serializes the response. `is_kept` is whether the connection may be reused.
@@ -115,11 +93,7 @@ impl Reply {
         if !body.is_empty() {
             response = response.header(header::CONTENT_TYPE, "application/json;charset=UTF-8");
         }
-        let keep = if is_kept && self.status < 400 {
-            "Keep-Alive"
-        } else {
-            "close"
-        };
+        let keep = if is_kept && self.status < 400 { "Keep-Alive" } else { "close" };
         response = response.header(header::CONNECTION, keep);
         // Only the first line fits into a status line.
         let line = self

@@ -45,12 +45,7 @@ impl Call<'_> {
         for (name, value) in in_path {
             self.take_repeated(name, value)?;
         }
-        let Call {
-            cluster,
-            method,
-            segments,
-            ..
-        } = &self;
+        let Call { cluster, method, segments, .. } = &self;
         let Some(subject) = subject else {
             return match (*method, *segments) {
                 ("POST", ["access", "ticket"]) => authentication::log_in(cluster, &self.parameters),
@@ -93,10 +88,7 @@ impl Call<'_> {
 
     pub(crate) fn unknown(&self) -> Reply {
         let path = self.segments.join("/");
-        Reply::bare(
-            501,
-            format!("Method '{} /{path}' not implemented", self.method),
-        )
+        Reply::bare(501, format!("Method '{} /{path}' not implemented", self.method))
     }
 
     /// The target node of the call, if it exists and is online.
@@ -106,7 +98,8 @@ impl Call<'_> {
         }
         if !self.cluster.spec.nodes.iter().any(|known| known == node) {
             return Err(Reply::thrown(format!(
-                "hostname lookup '{node}' failed - failed to get address info for: {node}: Name or service not known"
+                "hostname lookup '{node}' failed - failed to get address info for: {node}: Name \
+                 or service not known"
             )));
         }
         if node != self.entry_node && self.cluster.faults().down.contains(node) {
@@ -192,11 +185,7 @@ impl Call<'_> {
             return Ok(Reply::data(json!({ path: of(path) })));
         }
         let mut paths = vec!["/".to_owned(), "/storage".to_owned(), "/nodes".to_owned()];
-        paths.extend(
-            spec.storages
-                .iter()
-                .map(|one| format!("/storage/{}", one.id)),
-        );
+        paths.extend(spec.storages.iter().map(|one| format!("/storage/{}", one.id)));
         let all: serde_json::Map<_, _> = paths
             .into_iter()
             .map(|path| {
@@ -215,11 +204,7 @@ impl Call<'_> {
             .nodes
             .iter()
             .map(|node| {
-                let status = if faults.down.contains(node) {
-                    "offline"
-                } else {
-                    "online"
-                };
+                let status = if faults.down.contains(node) { "offline" } else { "online" };
                 json!({
                     "node": node,
                     "id": format!("node/{node}"),
@@ -267,7 +252,9 @@ impl Call<'_> {
         let storages = self.cluster.storages().clone();
         let mut found = Vec::new();
         for node in &self.cluster.spec.nodes {
-            found.push(json!({ "id": format!("node/{node}"), "type": "node", "node": node, "status": "online" }));
+            found.push(json!({
+                "id": format!("node/{node}"), "type": "node", "node": node, "status": "online"
+            }));
             for storage in storages.iter().filter(|storage| storage.is_for(node)) {
                 if self.cluster.require_read(subject, &storage.id).is_ok() {
                     found.push(json!({
@@ -295,8 +282,7 @@ impl Call<'_> {
     }
 
     fn configuration(&self, subject: &Subject, id: &str) -> Answer {
-        self.cluster
-            .require_any(subject, &format!("/storage/{id}"), &["Datastore.Allocate"])?;
+        self.cluster.require_any(subject, &format!("/storage/{id}"), &["Datastore.Allocate"])?;
         let storage = self
             .cluster
             .storage(id)
@@ -373,10 +359,7 @@ impl Call<'_> {
         let task = self.task(subject, node, upid)?;
         let log = task.log().ok_or_else(no_such_task)?;
         let number = |name, default| {
-            self.parameters
-                .get(name)
-                .and_then(|text| text.parse::<usize>().ok())
-                .unwrap_or(default)
+            self.parameters.get(name).and_then(|text| text.parse::<usize>().ok()).unwrap_or(default)
         };
         let limit = match number("limit", 50) {
             0 => usize::MAX,

@@ -61,10 +61,7 @@ impl Kind {
                     "exitnodes-local-routing",
                 ],
             ),
-            Self::Vnet => (
-                &["type", "zone", "alias"],
-                &["tag", "isolate-ports", "vlanaware"],
-            ),
+            Self::Vnet => (&["type", "zone", "alias"], &["tag", "isolate-ports", "vlanaware"]),
         }
     }
 
@@ -78,16 +75,13 @@ impl Kind {
 
 /// Handles a call below `/cluster/sdn`.
 pub(crate) fn answer(call: &Call<'_>, subject: &Subject, rest: &[&str]) -> Answer {
-    call.cluster
-        .require_any(subject, "/sdn", &["SDN.Allocate"])?;
+    call.cluster.require_any(subject, "/sdn", &["SDN.Allocate"])?;
     let mut sdn = call.cluster.sdn();
     let (kind, rest) = match (call.method, rest) {
         ("PUT", []) => {
             sdn.running = sdn.pending.clone();
             let work = |_, _| async { Ok(()) };
-            let task = call
-                .cluster
-                .start(call.entry_node, "reloadnetworkall", "", subject, work);
+            let task = call.cluster.start(call.entry_node, "reloadnetworkall", "", subject, work);
             return Ok(Reply::data(json!(task.upid.text)));
         }
         (_, ["zones", rest @ ..]) => (Kind::Zone, rest),

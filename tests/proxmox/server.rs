@@ -61,10 +61,8 @@ impl Server {
             .enable_all()
             .build()?;
         let fetch = fetcher()?;
-        let insecure = reqwest::Client::builder()
-            .no_proxy()
-            .tls_danger_accept_invalid_certs(true)
-            .build()?;
+        let insecure =
+            reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true).build()?;
         let authority = Authority::new()?;
         let ca = authority.fingerprint.clone();
         let cluster = Arc::new(Cluster::new(spec, directory, ca, fetch, insecure));
@@ -90,21 +88,8 @@ impl Server {
             };
             let address = listener.local_addr()?;
             let (is_up, receiver) = watch::channel(true);
-            runtime.spawn(node(
-                Arc::clone(&cluster),
-                name.clone(),
-                listener,
-                acceptor,
-                receiver,
-            ));
-            nodes.insert(
-                name.clone(),
-                Node {
-                    address,
-                    fingerprint,
-                    is_up,
-                },
-            );
+            runtime.spawn(node(Arc::clone(&cluster), name.clone(), listener, acceptor, receiver));
+            nodes.insert(name.clone(), Node { address, fingerprint, is_up });
         }
         Ok(Self {
             cluster,
@@ -118,9 +103,7 @@ impl Server {
     // --- addresses and certificates
 
     fn node(&self, node: &str) -> &Node {
-        self.nodes
-            .get(node)
-            .unwrap_or_else(|| panic!("the cluster has no node {node}"))
+        self.nodes.get(node).unwrap_or_else(|| panic!("the cluster has no node {node}"))
     }
 
     /// `https://127.0.0.1:PORT` of a node.
@@ -133,10 +116,7 @@ impl Server {
 
     /// Endpoints of all nodes, by name.
     pub fn endpoints(&self) -> BTreeMap<String, String> {
-        self.nodes
-            .keys()
-            .map(|node| (node.clone(), self.endpoint(node)))
-            .collect()
+        self.nodes.keys().map(|node| (node.clone(), self.endpoint(node))).collect()
     }
 
     /// SHA-256 of a node's certificate, as the web interface shows it.
@@ -202,10 +182,7 @@ impl Server {
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                 .collect(),
         };
-        let root = Subject {
-            user: ROOT.to_owned(),
-            token: None,
-        };
+        let root = Subject { user: ROOT.to_owned(), token: None };
         match runtime.block_on(call.answer(Some(&root))) {
             Ok(_) => Ok(()),
             Err(refused) => Err(format!("{method} {path}: {refused:?}").into()),
@@ -229,7 +206,8 @@ impl Server {
         found
     }
 
-    /// The firewall of the cluster: its options, the networks of its IP sets, the rules of its security groups.
+    /// The firewall of the cluster: its options, the networks of its IP sets, the rules of its
+    /// security groups.
     pub fn firewall(&self) -> serde_json::Value {
         self.cluster.firewall().shown()
     }
@@ -337,10 +315,7 @@ impl Server {
     /// Takes the storage offline on these nodes, or on all if none is given.
     pub fn take_offline(&self, storage: &str, nodes: &[&str]) {
         let nodes = nodes.iter().map(|&node| node.to_owned()).collect();
-        self.cluster
-            .faults()
-            .offline
-            .insert(storage.to_owned(), nodes);
+        self.cluster.faults().offline.insert(storage.to_owned(), nodes);
     }
 
     /// Brings the storage back online.
@@ -350,27 +325,17 @@ impl Server {
 
     /// Sets the free space of a storage.
     pub fn set_available(&self, storage: &str, bytes: u64) {
-        self.cluster
-            .faults()
-            .available
-            .insert(storage.to_owned(), bytes);
+        self.cluster.faults().available.insert(storage.to_owned(), bytes);
     }
 
     /// Sets the free space for incoming uploads on a node.
     pub fn set_upload_space(&self, node: &str, bytes: u64) {
-        self.cluster
-            .faults()
-            .upload_space
-            .insert(node.to_owned(), bytes);
+        self.cluster.faults().upload_space.insert(node.to_owned(), bytes);
     }
 
     /// Changes the configuration of a storage.
     pub fn change_storage(&self, storage: &str, change: impl FnOnce(&mut Storage)) {
-        if let Some(storage) = self
-            .cluster
-            .storages()
-            .iter_mut()
-            .find(|known| known.id == storage)
+        if let Some(storage) = self.cluster.storages().iter_mut().find(|known| known.id == storage)
         {
             change(storage);
         }
@@ -415,10 +380,7 @@ fn fetcher() -> Result<reqwest::Client, Box<dyn Error + Send + Sync>> {
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    Ok(reqwest::Client::builder()
-        .no_proxy()
-        .tls_backend_preconfigured(tls)
-        .build()?)
+    Ok(reqwest::Client::builder().no_proxy().tls_backend_preconfigured(tls).build()?)
 }
 
 fn acceptor(leaf: Leaf) -> Result<TlsAcceptor, rustls::Error> {

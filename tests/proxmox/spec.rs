@@ -149,18 +149,14 @@ impl Account {
     /// Adds a token with all of the user's privileges.
     #[must_use]
     pub fn token(mut self, id: &str, secret: &str) -> Self {
-        self.tokens.push(Token {
-            id: id.to_owned(),
-            secret: secret.to_owned(),
-            grants: None,
-        });
+        self.tokens.push(Token { id: id.to_owned(), secret: secret.to_owned(), grants: None });
         self
     }
 }
 
 impl Default for Spec {
-    /// Three nodes; `local` on each, `resources` (`cephfs`) on all, `isos` (`nfs`) on two of them for
-    /// boot images only, `rbd-vm` and `local-lvm` for disks only.
+    /// Three nodes; `local` on each, `resources` (`cephfs`) on all, `isos` (`nfs`) on two of them
+    /// for boot images only, `rbd-vm` and `local-lvm` for disks only.
     fn default() -> Self {
         let nodes = ["pve01", "pve02", "pve03"];
         let (_, secret) = ROOT_TOKEN.split_once('=').expect("a token has a secret");
@@ -173,11 +169,7 @@ impl Default for Spec {
                 Storage::new("rbd-vm", "rbd", &["images", "rootdir"]),
                 Storage::new("local-lvm", "lvmthin", &["images", "rootdir"]),
             ],
-            accounts: vec![
-                Account::new(ROOT)
-                    .password(ROOT_PASSWORD)
-                    .token("lab", secret),
-            ],
+            accounts: vec![Account::new(ROOT).password(ROOT_PASSWORD).token("lab", secret)],
             version: "9.1.1".to_owned(),
             has_message_in_body: false,
             is_removing_failed_copies: true,

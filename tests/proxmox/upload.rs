@@ -65,15 +65,10 @@ pub(crate) async fn receive(
     let _open = Open::new(cluster);
     let file_error = |error: io::Error| Lost::from(Broken::from(error));
     let folder = cluster.receiving(node);
-    let file = tempfile::Builder::new()
-        .prefix("pveupload-")
-        .tempfile_in(&folder)
-        .map_err(file_error)?;
+    let file =
+        tempfile::Builder::new().prefix("pveupload-").tempfile_in(&folder).map_err(file_error)?;
     let (file, path) = file.keep().map_err(|error| file_error(error.error))?;
-    let mut received = Received {
-        path,
-        fields: query,
-    };
+    let mut received = Received { path, fields: query };
     let space = cluster.faults().upload_space.get(node).copied();
     let mut form = Form::new(boundary, Limited { file, space });
     let half = body.size_hint().exact().unwrap_or_default() / 2;
@@ -166,16 +161,14 @@ pub(crate) fn accept(
     }
     let place = name::place(cluster, &known, node, fields)?;
     if !known.contents.contains(&place.content) {
-        let text = format!(
-            "storage '{storage}' does not support '{}' content",
-            place.content
-        );
+        let text = format!("storage '{storage}' does not support '{}' content", place.content);
         return Err(Reply::thrown(text));
     }
     let is_remote = entry_node != node;
     if is_remote && cluster.faults().down.contains(node) {
         let text = format!(
-            "can't activate storage '{storage}' on node '{node}': command '/usr/bin/ssh' failed: exit code 255"
+            "can't activate storage '{storage}' on node '{node}': command '/usr/bin/ssh' failed: \
+             exit code 255"
         );
         return Err(Reply::thrown(text));
     }
@@ -233,9 +226,7 @@ impl Copy {
             let got = checksum::of_file(source, algorithm)?;
             if !got.eq_ignore_ascii_case(expected) {
                 task.log_line("calculating checksum...");
-                return Err(format!(
-                    "checksum mismatch: got '{got}' != expect '{expected}'"
-                ));
+                return Err(format!("checksum mismatch: got '{got}' != expect '{expected}'"));
             }
             task.log_line("calculating checksum...OK, checksum verified");
         }
@@ -245,11 +236,7 @@ impl Copy {
         task.log_line(format!("target node: {}", self.node));
         task.log_line(format!("target file: {}", target.display()));
         task.log_line(format!("file size is: {size}"));
-        task.log_line(format!(
-            "command: {program} -- {} {}",
-            source.display(),
-            target.display()
-        ));
+        task.log_line(format!("command: {program} -- {} {}", source.display(), target.display()));
         if let Err(error) = self.copy(source, target, size) {
             if self.is_cleaning {
                 let _ = fs::remove_file(target);
@@ -277,10 +264,8 @@ impl Copy {
             && space < limit
         {
             limit = space;
-            fault = Some(format!(
-                "cp: error writing '{}': No space left on device",
-                target.display()
-            ));
+            fault =
+                Some(format!("cp: error writing '{}': No space left on device", target.display()));
         }
         let mut from = File::open(source).map_err(failed)?.take(limit);
         // Written in place, not renamed: a reader of the old file sees the new bytes arrive.

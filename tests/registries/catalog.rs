@@ -45,9 +45,7 @@ pub struct Catalog {
 impl Default for Catalog {
     /// Versions around those of the examples, each with the same extensions.
     fn default() -> Self {
-        let versions = [
-            "v1.10.7", "v1.11.4", "v1.11.5", "v1.11.6", "v1.12.0", "v1.12.1",
-        ];
+        let versions = ["v1.10.7", "v1.11.4", "v1.11.5", "v1.11.6", "v1.12.0", "v1.12.1"];
         let extension = |name: &str, version: &str, description: &str| Extension {
             name: format!("siderolabs/{name}"),
             version: version.to_owned(),
@@ -72,15 +70,13 @@ impl Default for Catalog {
                 image: "siderolabs/sbc-raspberrypi".to_owned(),
             }],
         };
-        Self {
-            releases: versions.map(release).into(),
-        }
+        Self { releases: versions.map(release).into() }
     }
 }
 
 impl Catalog {
-    /// Puts the catalog into the registry as a factory reads it: versions are tags of the imager, the rest are files of
-    /// images whose tag is the version.
+    /// Puts the catalog into the registry as a factory reads it: versions are tags of the imager,
+    /// the rest are files of images whose tag is the version.
     pub(crate) async fn publish(&self, host: &str) {
         let registries = Registries::new(Settings {
             keychain: registry::Keychain::anonymous(),
@@ -96,10 +92,8 @@ impl Catalog {
                 ("overlays", release.overlay_files()),
             ];
             for (name, files) in images {
-                let files: Vec<(&str, &[u8])> = files
-                    .iter()
-                    .map(|(name, text)| (name.as_str(), text.as_bytes()))
-                    .collect();
+                let files: Vec<(&str, &[u8])> =
+                    files.iter().map(|(name, text)| (name.as_str(), text.as_bytes())).collect();
                 docker_archive(&path, "amd64", &[layer(&files)]);
                 let image = registry::Image::open(&path).await.expect("our own archive");
                 let tag = format!("{host}/siderolabs/{name}:{}", release.version);
@@ -117,12 +111,7 @@ impl Release {
     /// The lists in an `extensions` image: references with digests, and their descriptions.
     fn extension_files(&self) -> Vec<(String, String)> {
         let (mut digests, mut descriptions) = (String::new(), String::new());
-        for Extension {
-            name,
-            version,
-            description,
-        } in &self.extensions
-        {
+        for Extension { name, version, description } in &self.extensions {
             let digest = Digest::of(format!("{name}:{version}").as_bytes());
             let reference = format!("ghcr.io/{name}:{version}@{digest}");
             writeln!(digests, "{reference}").expect("a text takes text");
@@ -132,10 +121,7 @@ impl Release {
             )
             .expect("a text takes text");
         }
-        vec![
-            ("image-digests".to_owned(), digests),
-            ("descriptions.yaml".to_owned(), descriptions),
-        ]
+        vec![("image-digests".to_owned(), digests), ("descriptions.yaml".to_owned(), descriptions)]
     }
 
     fn overlay_files(&self) -> Vec<(String, String)> {

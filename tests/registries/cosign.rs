@@ -31,10 +31,7 @@ impl Key {
             .chunks(64)
             .map(|line| std::str::from_utf8(line).expect("base64 is ASCII"))
             .collect();
-        format!(
-            "-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n",
-            lines.join("\n")
-        )
+        format!("-----BEGIN PRIVATE KEY-----\n{}\n-----END PRIVATE KEY-----\n", lines.join("\n"))
     }
 
     /// Signs what `digest` names in `repository`: puts the signature beside it.
@@ -53,10 +50,8 @@ impl Key {
             "optional": null,
         })
         .to_string();
-        let signature = self
-            .0
-            .sign(&SystemRandom::new(), payload.as_bytes())
-            .expect("signing works");
+        let signature =
+            self.0.sign(&SystemRandom::new(), payload.as_bytes()).expect("signing works");
         let directory = tempfile::tempdir().expect("a directory");
         let layout = Layout::new(directory.path());
         let media_type = "application/vnd.dev.cosign.simplesigning.v1+json";

@@ -79,11 +79,7 @@ impl Cut {
                 while connections.try_join_next().is_some() {}
             }
         });
-        Self {
-            address,
-            task,
-            state,
-        }
+        Self { address, task, state }
     }
 
     /// The proxy's address, to use instead of the server's.
@@ -150,11 +146,7 @@ impl State {
             is_awaited
         });
         if is_held {
-            let _ = self
-                .hold
-                .subscribe()
-                .wait_for(|hold| *hold != Hold::Holding)
-                .await;
+            let _ = self.hold.subscribe().wait_for(|hold| *hold != Hold::Holding).await;
         }
     }
 
@@ -171,11 +163,7 @@ impl State {
             if left.load(Ordering::SeqCst) >= 0 {
                 let size = i64::try_from(read).expect("a piece is small");
                 if left.fetch_sub(size, Ordering::SeqCst) < size {
-                    let again = if is_up {
-                        self.again.load(Ordering::SeqCst)
-                    } else {
-                        -1
-                    };
+                    let again = if is_up { self.again.load(Ordering::SeqCst) } else { -1 };
                     left.store(again, Ordering::SeqCst);
                     self.breaks.fetch_add(1, Ordering::SeqCst);
                     return;

@@ -57,7 +57,8 @@ impl Factory {
         let url = format!("http://{}", kept.local_addr().expect("it is bound"));
         let repository = |name: &str| {
             json!({
-                "registry": registry.host(), "namespace": "factory", "repository": name, "insecure": true,
+                "registry": registry.host(), "namespace": "factory", "repository": name,
+                "insecure": true,
             })
         };
         let mut configuration = json!({
@@ -80,10 +81,8 @@ impl Factory {
             fs::write(&path, configuration.to_string()).expect("a file can be written");
             let arguments = [OsStr::new("--config"), path.as_os_str()];
             // Its download cache, and the place where it would search for credentials.
-            let environment = [
-                ("TMPDIR", directory.path().as_os_str()),
-                ("HOME", directory.path().as_os_str()),
-            ];
+            let environment =
+                [("TMPDIR", directory.path().as_os_str()), ("HOME", directory.path().as_os_str())];
             let mut process = Process::start("image-factory", &arguments, &environment);
             let real = format!("http://{address}");
             if answers(&client, &real, &mut process).await {
@@ -97,13 +96,7 @@ impl Factory {
                 let listener =
                     tokio::net::TcpListener::from_std(listener).expect("within a runtime");
                 let front = Front::start(listener, client, real, host, registries, key);
-                return Self {
-                    registry,
-                    front,
-                    process,
-                    listener: kept,
-                    _directory: directory,
-                };
+                return Self { registry, front, process, listener: kept, _directory: directory };
             }
         }
         panic!("the image factory did not start");

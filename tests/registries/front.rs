@@ -165,7 +165,8 @@ impl Front {
         self.state.held.send_replace(false);
     }
 
-    /// What was built so far, in order: `<schematic>/<version>/<path>`, or `<installer>/<schematic>/<version>`.
+    /// What was built so far, in order: `<schematic>/<version>/<path>`, or
+    /// `<installer>/<schematic>/<version>`.
     pub fn builds(&self) -> Vec<String> {
         self.state.builds.lock().expect("no panic").clone()
     }
@@ -194,9 +195,7 @@ impl Front {
 
     /// Whether installer requests fail, as when the factory's own registry is down.
     pub fn refuse_installers(&self, refuses: bool) {
-        self.state
-            .refuses_installers
-            .store(refuses, Ordering::SeqCst);
+        self.state.refuses_installers.store(refuses, Ordering::SeqCst);
     }
 
     /// Requires this `Authorization` header from now on, as a factory of the enterprise edition
@@ -299,8 +298,7 @@ impl State {
 
     /// The id by which the real factory knows a schematic.
     fn real_id(&self, schematic: &str) -> String {
-        self.owned(schematic)
-            .map_or_else(|| schematic.to_owned(), |(real, _)| real)
+        self.owned(schematic).map_or_else(|| schematic.to_owned(), |(real, _)| real)
     }
 
     fn image(&self, schematic: &str, version: &str, path: &str) -> StandIn {
@@ -336,10 +334,8 @@ impl State {
         let key = format!("{schematic}/v{}/{file}", version.trim_start_matches('v'));
         self.clone().built(key, async {}).await;
         let query = request.uri().query().unwrap_or_default();
-        let name = query
-            .split('&')
-            .find_map(|field| field.strip_prefix("filename="))
-            .unwrap_or(file);
+        let name =
+            query.split('&').find_map(|field| field.strip_prefix("filename=")).unwrap_or(file);
         let redirects = self.redirects.load(Ordering::SeqCst);
         if redirects && request.method() == Method::GET {
             let mut found = answer(StatusCode::FOUND, "");
@@ -367,9 +363,7 @@ impl State {
             zstd::encode_all(&image.bytes()[..], zstd::DEFAULT_COMPRESSION_LEVEL)
                 .expect("memory takes everything")
         });
-        let size = packed
-            .as_ref()
-            .map_or_else(|| image.size_bytes(), |packed| packed.len() as u64);
+        let size = packed.as_ref().map_or_else(|| image.size_bytes(), |packed| packed.len() as u64);
         let mut response = if method == Method::HEAD {
             answer(StatusCode::OK, "")
         } else if let Some(packed) = packed {
@@ -415,9 +409,7 @@ impl State {
             };
             built.entry(key.clone()).or_insert_with(begin).clone()
         };
-        done.wait_for(|done| *done)
-            .await
-            .expect("the build does not panic");
+        done.wait_for(|done| *done).await.expect("the build does not panic");
     }
 
     /// Pushes an installer to the real factory's build cache, if the factory could build it.
@@ -493,32 +485,21 @@ impl State {
         let text = format!("owner: {OWNER}\n{kept}");
         let id = Digest::of(text.as_bytes()).hex();
         let reply = json!({"id": id, "schematic": text}).to_string();
-        self.owned
-            .lock()
-            .expect("no panic")
-            .insert(id, (real, text));
+        self.owned.lock().expect("no panic").insert(id, (real, text));
         answer(StatusCode::CREATED, reply)
     }
 
     /// Forwards a request to the real factory.
     async fn pass_on(&self, request: Request<Incoming>) -> Response<Body> {
         let (parts, body) = request.into_parts();
-        let mut path = parts
-            .uri
-            .path_and_query()
-            .map_or_else(|| "/".to_owned(), ToString::to_string);
+        let mut path =
+            parts.uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
         let owned = self.owned.lock().expect("no panic").clone();
         for (id, (real, _)) in owned {
             path = path.replace(&id, &real);
         }
         let mut headers = parts.headers;
-        for name in [
-            HOST,
-            CONNECTION,
-            TRANSFER_ENCODING,
-            CONTENT_LENGTH,
-            AUTHORIZATION,
-        ] {
+        for name in [HOST, CONNECTION, TRANSFER_ENCODING, CONTENT_LENGTH, AUTHORIZATION] {
             headers.remove(name);
         }
         let body = body.collect().await;

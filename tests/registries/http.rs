@@ -35,9 +35,7 @@ impl Server {
 
 /// A listener on a free port of loopback.
 pub(crate) async fn listener() -> TcpListener {
-    TcpListener::bind(("127.0.0.1", 0))
-        .await
-        .expect("loopback has a free port")
+    TcpListener::bind(("127.0.0.1", 0)).await.expect("loopback has a free port")
 }
 
 /// Serves `listener` with the handler `answer`.
@@ -59,9 +57,7 @@ where
                     async move { Ok::<_, Infallible>(answered.await) }
                 });
                 // Clients may disconnect at any time.
-                let _ = http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), service)
-                    .await;
+                let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
             });
             while connections.try_join_next().is_some() {}
         }
@@ -77,7 +73,5 @@ pub(crate) fn answer(status: StatusCode, body: impl Into<Bytes>) -> Response<Bod
 }
 
 pub(crate) fn whole(body: impl Into<Bytes>) -> Body {
-    Full::new(body.into())
-        .map_err(|never| match never {})
-        .boxed_unsync()
+    Full::new(body.into()).map_err(|never| match never {}).boxed_unsync()
 }

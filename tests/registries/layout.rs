@@ -24,18 +24,12 @@ pub fn layer(files: &[(&str, &[u8])]) -> Layer {
     // Stored, not compressed: a test pins a digest, which must not depend on the compressor.
     let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
     encoder.write_all(&plain).expect("memory takes bytes");
-    Layer {
-        compressed: encoder.finish().expect("memory takes bytes"),
-        diff_id: Digest::of(&plain),
-    }
+    Layer { compressed: encoder.finish().expect("memory takes bytes"), diff_id: Digest::of(&plain) }
 }
 
 /// An image's configuration.
 fn configuration(architecture: &str, layers: &[Layer]) -> Vec<u8> {
-    let ids: Vec<String> = layers
-        .iter()
-        .map(|layer| layer.diff_id.to_string())
-        .collect();
+    let ids: Vec<String> = layers.iter().map(|layer| layer.diff_id.to_string()).collect();
     let configuration = json!({
         "architecture": architecture, "os": "linux", "created": "2026-01-01T00:00:00Z",
         "config": {"Labels": {"made.by": "tests"}},
@@ -44,8 +38,8 @@ fn configuration(architecture: &str, layers: &[Layer]) -> Vec<u8> {
     configuration.to_string().into_bytes()
 }
 
-/// Writes a docker archive of one image as Talos' imager does: the configuration under its digest, layers under the hex
-/// digits of theirs, the list last.
+/// Writes a docker archive of one image as Talos' imager does: the configuration under its digest,
+/// layers under the hex digits of theirs, the list last.
 pub fn docker_archive(path: &Path, architecture: &str, layers: &[Layer]) {
     let configuration = configuration(architecture, layers);
     let configuration_name = Digest::of(&configuration).to_string();
@@ -74,8 +68,7 @@ fn tar_of<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> Vec<u8> {
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
         header.set_mtime(0);
-        tar.append_data(&mut header, name, content)
-            .expect("memory takes bytes");
+        tar.append_data(&mut header, name, content).expect("memory takes bytes");
     }
     tar.into_inner().expect("memory takes bytes")
 }
@@ -108,9 +101,7 @@ pub(crate) struct Layout {
 impl Layout {
     pub(crate) fn new(directory: &Path) -> Self {
         fs::create_dir_all(directory.join("blobs/sha256")).expect("a directory can be made");
-        Self {
-            directory: directory.to_owned(),
-        }
+        Self { directory: directory.to_owned() }
     }
 
     /// Adds a blob, and returns its descriptor.
@@ -136,10 +127,7 @@ impl Layout {
             "schemaVersion": 2, "mediaType": registry::media_type::MANIFEST,
             "config": configuration, "layers": layers,
         });
-        self.blob(
-            registry::media_type::MANIFEST,
-            manifest.to_string().as_bytes(),
-        )
+        self.blob(registry::media_type::MANIFEST, manifest.to_string().as_bytes())
     }
 
     /// Writes the index.

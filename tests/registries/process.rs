@@ -18,9 +18,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 fn program(name: &str) -> PathBuf {
     let home = Home::open().expect("the lab's home");
     let installed = Program::newest(name).and_then(|program| program.ensure(&home));
-    installed
-        .unwrap_or_else(|error| panic!("{}", lab::command::causes(&error)))
-        .join(name)
+    installed.unwrap_or_else(|error| panic!("{}", lab::command::causes(&error))).join(name)
 }
 
 /// A running process that is killed when dropped.
@@ -55,11 +53,7 @@ impl Process {
         let stderr = child.stderr.take().expect("its errors are piped");
         tokio::spawn(gather(stdout, sender.clone()));
         tokio::spawn(gather(stderr, sender));
-        Self {
-            name: name.to_owned(),
-            child,
-            lines,
-        }
+        Self { name: name.to_owned(), child, lines }
     }
 
     /// Waits for an output line in which `extract` finds a value.
@@ -67,10 +61,7 @@ impl Process {
         let mut lines = self.lines.clone();
         let found = async {
             loop {
-                let found = lines
-                    .borrow_and_update()
-                    .iter()
-                    .find_map(|line| extract(line));
+                let found = lines.borrow_and_update().iter().find_map(|line| extract(line));
                 if found.is_some() || lines.changed().await.is_err() {
                     return found;
                 }
@@ -78,11 +69,7 @@ impl Process {
         };
         let found = timeout(PATIENCE, found).await;
         found.ok().flatten().unwrap_or_else(|| {
-            panic!(
-                "{} did not say it; it said {}",
-                self.name,
-                self.last_output()
-            )
+            panic!("{} did not say it; it said {}", self.name, self.last_output())
         })
     }
 

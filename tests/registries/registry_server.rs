@@ -32,7 +32,8 @@ pub struct Options {
     pub login: Login,
     /// Whether it is read-only.
     pub is_read_only: bool,
-    /// Where it listens, if not on loopback: hosts of a lab reach this machine by the address of their bridge.
+    /// Where it listens, if not on loopback: hosts of a lab reach this machine by the address of
+    /// their bridge.
     pub address: Option<std::net::IpAddr>,
     /// Whether it uses TLS. It then listens on 127.0.0.2, which clients do not assume to use plain
     /// HTTP.
@@ -63,12 +64,7 @@ impl RegistryServer {
 
     /// Restarts it with other options, keeping its address and contents.
     pub async fn restart(self, options: Options) -> Self {
-        let Self {
-            directory,
-            mut process,
-            host,
-            ..
-        } = self;
+        let Self { directory, mut process, host, .. } = self;
         process.kill().await;
         Self::run(directory, &host, options).await
     }
@@ -92,13 +88,7 @@ impl RegistryServer {
                 Some(rest[..end].to_owned())
             })
             .await;
-        Self {
-            directory,
-            process,
-            host,
-            ca_pem,
-            token,
-        }
+        Self { directory, process, host, ca_pem, token }
     }
 
     /// Its host and port, as in references.
@@ -145,36 +135,29 @@ fn configuration(
 ) -> String {
     let below = |name: &str| directory.path().join(name).display().to_string();
     let mut text = format!(
-        "version: 0.1\n\
-         log:\n  level: info\n\
-         storage:\n  filesystem:\n    rootdirectory: {}\n  \
-         maintenance:\n    uploadpurging:\n      enabled: false\n    readonly:\n      enabled: {}\n\
-         http:\n  addr: {address}\n  secret: the-same-after-a-restart\n",
+        "version: 0.1\nlog:\n  level: info\nstorage:\n  filesystem:\n    rootdirectory: {}\n  \
+         maintenance:\n    uploadpurging:\n      enabled: false\n    readonly:\n      enabled: \
+         {}\nhttp:\n  addr: {address}\n  secret: the-same-after-a-restart\n",
         below("storage"),
         options.is_read_only,
     );
     let mut add = |more: &str| text.write_str(more).expect("a text takes text");
     if options.has_tls {
         let (certificate, key) = (below("certificate.pem"), below("key.pem"));
-        add(&format!(
-            "  tls:\n    certificate: {certificate}\n    key: {key}\n"
-        ));
+        add(&format!("  tls:\n    certificate: {certificate}\n    key: {key}\n"));
     }
     match (options.login, token) {
         (Login::Basic, _) => {
             let users = format!("{USER}:{PASSWORD_HASH}\n");
             fs::write(below("users"), users).expect("a file can be written");
-            add(&format!(
-                "auth:\n  htpasswd:\n    realm: lab\n    path: {}\n",
-                below("users")
-            ));
+            add(&format!("auth:\n  htpasswd:\n    realm: lab\n    path: {}\n", below("users")));
         }
         (Login::Bearer, Some(token)) => {
             fs::write(below("keys.json"), &token.keys).expect("a file can be written");
             let (realm, keys) = (token.realm(), below("keys.json"));
             add(&format!(
-                "auth:\n  token:\n    realm: {realm}\n    service: {SERVICE}\n    issuer: {ISSUER}\n    \
-                 jwks: {keys}\n    signingalgorithms: [ES256]\n"
+                "auth:\n  token:\n    realm: {realm}\n    service: {SERVICE}\n    issuer: \
+                 {ISSUER}\n    jwks: {keys}\n    signingalgorithms: [ES256]\n"
             ));
         }
         _ => {}
@@ -206,8 +189,5 @@ fn size(path: &std::path::Path) -> u64 {
     let Ok(entries) = fs::read_dir(path) else {
         return path.metadata().map_or(0, |metadata| metadata.len());
     };
-    entries
-        .filter_map(Result::ok)
-        .map(|entry| size(&entry.path()))
-        .sum()
+    entries.filter_map(Result::ok).map(|entry| size(&entry.path())).sum()
 }

@@ -16,10 +16,7 @@ pub struct StandIn {
 
 impl StandIn {
     pub(crate) fn new(name: impl Into<String>, size: u64) -> Self {
-        Self {
-            name: name.into(),
-            size,
-        }
+        Self { name: name.into(), size }
     }
 
     /// Number of bytes.

@@ -57,11 +57,7 @@ impl TokenService {
         let server = http::serve(http::listener().await, move |request| {
             answer_to(request, key.clone(), count.clone())
         });
-        Self {
-            server,
-            keys: keys.to_string(),
-            given,
-        }
+        Self { server, keys: keys.to_string(), given }
     }
 
     pub(crate) fn realm(&self) -> String {
@@ -132,9 +128,7 @@ fn token(key: &EcdsaKeyPair, scopes: &[String]) -> String {
     });
     let part = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
     let signed = format!("{}.{}", part(&head), part(&claims));
-    let signature = key
-        .sign(&SystemRandom::new(), signed.as_bytes())
-        .expect("signing works");
+    let signature = key.sign(&SystemRandom::new(), signed.as_bytes()).expect("signing works");
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.as_ref()))
 }
 

@@ -34,18 +34,12 @@ fn the_model_matches_the_transcript_of_real_hosts() {
                 host_key: None,
                 profile: Arc::new(Profile::new("root")),
             };
-            let hosts: Vec<Target> = locked(&world)
-                .nodes
-                .values()
-                .map(|node| target(&node.host))
-                .collect();
+            let hosts: Vec<Target> =
+                locked(&world).nodes.values().map(|node| target(&node.host)).collect();
             let configuration = cases::resources(version, &hosts, &s3())
                 .map(|(address, body)| (address.to_owned(), body));
             let (cli, mut state) = (Cli::new(&world), State::new());
-            let plan = cli
-                .plan(&configuration.into(), &state, &[])
-                .await
-                .expect("a plan");
+            let plan = cli.plan(&configuration.into(), &state, &[]).await.expect("a plan");
             assert_eq!(cli.apply(&plan, &mut state, None).await, Ok(()));
             let site = cases::Site {
                 pool: Pool::over(cli.network, "the contract suite"),
@@ -69,9 +63,8 @@ fn the_model_matches_the_transcript_of_real_hosts() {
 #[test]
 fn every_call_has_a_case_or_is_excluded() {
     let lines = include_str!("../../proto/node.proto").lines();
-    let mut calls: Vec<&str> = lines
-        .filter_map(|line| line.trim().strip_prefix("rpc ")?.split('(').next())
-        .collect();
+    let mut calls: Vec<&str> =
+        lines.filter_map(|line| line.trim().strip_prefix("rpc ")?.split('(').next()).collect();
     let methods: Vec<String> = cases::EXPECTED
         .lines()
         .filter_map(|line| Some(line.split_once(',')?.0.replace('_', "")))

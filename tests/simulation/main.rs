@@ -1,5 +1,6 @@
-//! Runs the real provider against a model of hosts and etcd, with random faults: hosts fail, operators edit files, and applies
-//! are killed. Invariants are checked at every helper call, and a final apply must repair everything.
+//! Runs the real provider against a model of hosts and etcd, with random faults: hosts fail,
+//! operators edit files, and applies are killed. Invariants are checked at every helper call, and a
+//! final apply must repair everything.
 //!
 //! `SIMULATION_SEED=n` repeats one run. `SIMULATION_RUNS=n` sets the number of runs of each test.
 
@@ -30,26 +31,15 @@ fn env_number<T: FromStr>(name: &str) -> Option<T> {
 
 /// Uses all cores. The results are in no particular order.
 fn in_parallel<T: Sync, R: Send>(inputs: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let (threads, work) = (
-        thread::available_parallelism().map_or(1, NonZero::get),
-        &work,
-    );
+    let (threads, work) = (thread::available_parallelism().map_or(1, NonZero::get), &work);
     thread::scope(|scope| {
         let lane = |first| {
             scope.spawn(move || {
-                inputs
-                    .iter()
-                    .skip(first)
-                    .step_by(threads)
-                    .map(work)
-                    .collect::<Vec<_>>()
+                inputs.iter().skip(first).step_by(threads).map(work).collect::<Vec<_>>()
             })
         };
         let lanes: Vec<_> = (0..threads).map(lane).collect();
-        lanes
-            .into_iter()
-            .flat_map(|lane| lane.join().expect("every run passes"))
-            .collect()
+        lanes.into_iter().flat_map(|lane| lane.join().expect("every run passes")).collect()
     })
 }
 
@@ -57,7 +47,8 @@ fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
     run_seeds_from(0, runs, run);
 }
 
-/// Runs consecutive seeds in parallel. Lists every seed that fails, and prints the report of the first.
+/// Runs consecutive seeds in parallel. Lists every seed that fails, and prints the report of the
+/// first.
 fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
     if let Some(seed) = env_number("SIMULATION_SEED") {
         run(seed).unwrap_or_else(|reason| panic!("{reason}"));
@@ -65,19 +56,11 @@ fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
     }
     let runs = env_number("SIMULATION_RUNS").unwrap_or(runs);
     let seeds: Vec<u64> = (first..first + runs).collect();
-    let failures: Vec<String> = in_parallel(&seeds, |seed| run(*seed).err())
-        .into_iter()
-        .flatten()
-        .collect();
+    let failures: Vec<String> =
+        in_parallel(&seeds, |seed| run(*seed).err()).into_iter().flatten().collect();
     if let Some(reason) = failures.first() {
-        let each: Vec<&str> = failures
-            .iter()
-            .filter_map(|reason| reason.lines().next())
-            .collect();
-        panic!(
-            "{reason}\nSIMULATION_SEED repeats each of these:\n{}",
-            each.join("\n")
-        );
+        let each: Vec<&str> = failures.iter().filter_map(|reason| reason.lines().next()).collect();
+        panic!("{reason}\nSIMULATION_SEED repeats each of these:\n{}", each.join("\n"));
     }
 }
 
@@ -89,9 +72,7 @@ fn cluster_survives_random_faults() {
 
 /// The names and contents of the scenario files in a directory.
 fn scenarios(directory: &str) -> Vec<(String, String)> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("simulation")
-        .join(directory);
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation").join(directory);
     let files = fs::read_dir(directory).expect("a directory of scenarios");
     let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     paths.sort();

@@ -24,11 +24,7 @@ ps -eo comm= | grep -E 'etcd|step' || true
 
 /// Records the current footprint of a host.
 pub fn footprint(host: &Host) -> Result<Vec<String>, Box<dyn Error>> {
-    Ok(host
-        .root_text(&["sh", "-c", SCRIPT])?
-        .lines()
-        .map(str::to_owned)
-        .collect())
+    Ok(host.root_text(&["sh", "-c", SCRIPT])?.lines().map(str::to_owned).collect())
 }
 
 /// The lines that differ between two footprints.
@@ -36,9 +32,7 @@ pub fn difference(before: &[String], after: &[String]) -> Vec<String> {
     let only_in = |one: &[String], other: &[String], sign: char| {
         let other: HashSet<&String> = other.iter().collect();
         let lines = one.iter().filter(|line| !other.contains(line));
-        lines
-            .map(|line| format!("{sign} {line}"))
-            .collect::<Vec<_>>()
+        lines.map(|line| format!("{sign} {line}")).collect::<Vec<_>>()
     };
     [only_in(before, after, '-'), only_in(after, before, '+')].concat()
 }

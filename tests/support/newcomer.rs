@@ -1,4 +1,5 @@
-//! A new user who has plain Debian, the CLI of the site and a login for the hosts, and follows a page.
+//! A new user who has plain Debian, the CLI of the site and a login for the hosts, and follows a
+//! page.
 
 use std::{
     cell::Cell,
@@ -41,9 +42,7 @@ impl<'a> Newcomer<'a> {
     pub fn new(site: &'a Site) -> Result<Self, Box<dyn Error>> {
         let home = tempfile::tempdir()?;
         let cli = site.command(&[])?;
-        let programs = Path::new(cli.get_program())
-            .parent()
-            .ok_or("it has a directory")?;
+        let programs = Path::new(cli.get_program()).parent().ok_or("it has a directory")?;
         let ssh = home.path().join(".ssh");
         fs::create_dir(&ssh)?;
         fs::copy(site.hosts()[0].private_key_file(), ssh.join("id_ed25519"))?;
@@ -56,8 +55,9 @@ impl<'a> Newcomer<'a> {
         })
     }
 
-    /// A user without root, who has Rust, the quickstart, and the committed sources in the Git repository `~/repository`. Cargo takes
-    /// the crates from a directory, because the machine has no access to a registry.
+    /// A user without root, who has Rust, the quickstart, and the committed sources in the Git
+    /// repository `~/repository`. Cargo takes the crates from a directory, because the machine has
+    /// no access to a registry.
     pub fn with_sources(site: &'a Site) -> Result<Self, Box<dyn Error>> {
         const PREPARE: &str = r#"mkdir -p "$1/.cargo/bin" "$1/examples" "$1/rust"
             cp -R "$(rustc --print sysroot)/bin" "$(rustc --print sysroot)/lib" "$1/rust"
@@ -66,15 +66,9 @@ impl<'a> Newcomer<'a> {
             git clone --quiet --bare --no-hardlinks . "$1/repository"
             cp -R examples/quickstart "$1/examples"
             chown -hR "$2:$2" "$1""#;
-        let user = Self {
-            machine: Workstation::for_sources(&Home::open()?)?,
-            ..Self::new(site)?
-        };
+        let user = Self { machine: Workstation::for_sources(&Home::open()?)?, ..Self::new(site)? };
         let mut prepare = Command::new("sh");
-        prepare
-            .args(["-ec", PREPARE, "sh"])
-            .arg(user.home())
-            .arg(UNPRIVILEGED_ID.to_string());
+        prepare.args(["-ec", PREPARE, "sh"]).arg(user.home()).arg(UNPRIVILEGED_ID.to_string());
         Run::from(prepare.current_dir(repository::root()).output()?).expect_ok();
         Ok(user)
     }
@@ -84,18 +78,16 @@ impl<'a> Newcomer<'a> {
         self.home.path()
     }
 
-    /// Installs the built provider from a zip, as the guide describes. The files of the release stay in `release`.
+    /// Installs the built provider from a zip, as the guide describes. The files of the release
+    /// stay in `release`.
     ///
     /// This replaces the pages' `cargo install`, which takes too long for every test.
     pub fn install(&self) -> Result<(), Box<dyn Error>> {
         let home = Home::open()?;
         prerequisite::for_releases(&home)?;
         let built = workdir::provider(&home)?.binary;
-        let zip = release::pack(
-            &built,
-            &self.home().join("release"),
-            release::Compression::Fastest,
-        )?;
+        let zip =
+            release::pack(&built, &self.home().join("release"), release::Compression::Fastest)?;
         let name = zip.file_name().ok_or("a file has a name")?;
         fs::copy(&zip, self.home().join(name))?;
         let commands = code("docs/guides/install.md", "## Share one build", "shell")?;

@@ -2,14 +2,14 @@
 
 use std::{error::Error, fs, path::Path};
 
-/// The section of a page of the repository with this heading, to the next heading of the same or a higher level.
+/// The section of a page of the repository with this heading, to the next heading of the same or a
+/// higher level.
 pub fn section(page: &str, heading: &str) -> Result<String, Box<dyn Error>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
     let text = fs::read_to_string(path)?;
     let start = format!("\n{heading}");
-    let (_, rest) = text
-        .split_once(&start)
-        .ok_or_else(|| format!("{page} has no heading {heading:?}"))?;
+    let (_, rest) =
+        text.split_once(&start).ok_or_else(|| format!("{page} has no heading {heading:?}"))?;
     let level = heading.find(' ').unwrap_or_default();
     // A page has one title, so any other line with a single `#` is a comment in a block of code.
     let ends =
@@ -17,7 +17,8 @@ pub fn section(page: &str, heading: &str) -> Result<String, Box<dyn Error>> {
     Ok(rest[..ends.min().unwrap_or(rest.len())].to_owned())
 }
 
-/// The blocks of code in this language in a section of a page, without the indentation that they have in a list.
+/// The blocks of code in this language in a section of a page, without the indentation that they
+/// have in a list.
 pub fn code(page: &str, heading: &str, language: &str) -> Result<Vec<String>, Box<dyn Error>> {
     Ok(blocks(&section(page, heading)?, language))
 }

@@ -41,15 +41,12 @@ impl Site {
         let workdir = Workdir::new(home)?;
         let name = format!("{name}-{}", std::process::id());
         let lab = Lab::up(&workdir.home, &Spec::ephemeral(&name, hosts))?;
-        Ok(Self {
-            lab,
-            archives,
-            workdir,
-        })
+        Ok(Self { lab, archives, workdir })
     }
 
-    /// Puts the helper into the cache of each host, as a first plan would. Uploading and verifying the unoptimised helper takes
-    /// seconds per host, which only the scenarios about its delivery or about a host's footprint need to spend.
+    /// Puts the helper into the cache of each host, as a first plan would. Uploading and verifying
+    /// the unoptimised helper takes seconds per host, which only the scenarios about its delivery
+    /// or about a host's footprint need to spend.
     pub fn with_helper(self) -> Result<Self, Box<dyn Error>> {
         for host in self.hosts() {
             self.workdir.provider.preload_helper(host)?;
@@ -70,11 +67,8 @@ impl Site {
     /// Boots all hosts in parallel, because their services may wait for each other.
     pub fn boot_all(&self) -> Result<(), Box<dyn Error>> {
         std::thread::scope(|scope| {
-            let boots: Vec<_> = self
-                .hosts()
-                .iter()
-                .map(|host| scope.spawn(move || host.boot()))
-                .collect();
+            let boots: Vec<_> =
+                self.hosts().iter().map(|host| scope.spawn(move || host.boot())).collect();
             for boot in boots {
                 boot.join().expect("a boot does not panic")?;
             }
@@ -87,13 +81,11 @@ impl Site {
         Ok(self.lab.down()?)
     }
 
-    /// Puts an example of the repository into the working directory. The quickstart's cluster loses its `version`, so that
-    /// tests cover the default and can set their own.
+    /// Puts an example of the repository into the working directory. The quickstart's cluster loses
+    /// its `version`, so that tests cover the default and can set their own.
     pub fn example(&self, name: &str) -> Result<(), Box<dyn Error>> {
-        let from = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../examples")
-            .join(name)
-            .join("main.tf");
+        let from =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(name).join("main.tf");
         let version = format!(
             "  version             = \"{}\"\n",
             lab::program::Program::newest("etcd")?.version

@@ -80,10 +80,7 @@ impl Run {
         let (words, line) = (flat(words), flat(line));
         let reported = diagnostics(&self.text);
         let is_it = |reported: &String| reported.contains(&words) && is_at(reported, &line);
-        assert!(
-            reported.iter().any(is_it),
-            "no diagnostic at {line:?} contains {words:?}: {self}"
-        );
+        assert!(reported.iter().any(is_it), "no diagnostic at {line:?} contains {words:?}: {self}");
     }
 }
 
@@ -102,27 +99,17 @@ fn diagnostics(text: &str) -> Vec<String> {
 
 /// Whether a diagnostic, as [`flat`] text, shows this line of the configuration.
 fn is_at(reported: &str, line: &str) -> bool {
-    let shown = reported
-        .split_once("on main.tf line ")
-        .and_then(|(_, rest)| {
-            let (number, rest) = rest.split_once([',', ':'])?;
-            rest.split_once(&format!(" {number}: "))
-        });
+    let shown = reported.split_once("on main.tf line ").and_then(|(_, rest)| {
+        let (number, rest) = rest.split_once([',', ':'])?;
+        rest.split_once(&format!(" {number}: "))
+    });
     shown.is_some_and(|(_, text)| text.starts_with(line))
 }
 
 /// The text without diagnostic frames, and with whitespace collapsed.
 fn flat(text: &str) -> String {
-    let bare: String = text
-        .chars()
-        .map(|letter| {
-            if "│╷╵".contains(letter) {
-                ' '
-            } else {
-                letter
-            }
-        })
-        .collect();
+    let bare: String =
+        text.chars().map(|letter| if "│╷╵".contains(letter) { ' ' } else { letter }).collect();
     bare.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -176,9 +163,7 @@ impl Workdir {
 
     /// A command of the CLI in the working directory.
     pub fn command(&self, arguments: &[&str]) -> Result<Command, Box<dyn Error>> {
-        let mut command = self
-            .provider
-            .command(&self.home, self.cli, self.directory())?;
+        let mut command = self.provider.command(&self.home, self.cli, self.directory())?;
         command.args(arguments).stdin(Stdio::null());
         // Inherit nothing from the user who runs the tests.
         command
@@ -197,13 +182,8 @@ impl Workdir {
     /// Starts the CLI with a log of the provider at info, which goes to a file.
     pub fn start(&self, arguments: &[&str], log: &Path) -> Result<Child, Box<dyn Error>> {
         let mut command = self.command(arguments)?;
-        command
-            .env("TF_LOG_PROVIDER", "debug")
-            .env("TF_LOG_PATH", log);
-        Ok(command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?)
+        command.env("TF_LOG_PROVIDER", "debug").env("TF_LOG_PATH", log);
+        Ok(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?)
     }
 
     /// `init`.
@@ -239,13 +219,9 @@ impl Workdir {
     pub fn state(&self, address: &str) -> Result<Json, Box<dyn Error>> {
         let run = self.command(&["show", "-json"])?.output()?;
         let json: Json = serde_json::from_slice(&run.stdout)?;
-        let resources = json["values"]["root_module"]["resources"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default();
-        let found = resources
-            .into_iter()
-            .find(|resource| resource["address"] == address);
+        let resources =
+            json["values"]["root_module"]["resources"].as_array().cloned().unwrap_or_default();
+        let found = resources.into_iter().find(|resource| resource["address"] == address);
         Ok(found.ok_or_else(|| format!("{address} is not in the state"))?["values"].clone())
     }
 }
@@ -257,8 +233,8 @@ mod tests {
     #[test]
     fn a_diagnostic_is_located_by_its_source_snippet() {
         let reported = diagnostics(
-            "\nError: no\n\n  with x.y,\n  on main.tf line 7, in resource \"x\" \"y\":\n   7:   a = 1\n\nIt is \
-             wrong.\n╷\n│ Warning: b\n│ \n│   on main.tf line 8:\n│    8: b = 1\n╵\n",
+            "\nError: no\n\n  with x.y,\n  on main.tf line 7, in resource \"x\" \"y\":\n   7:   a \
+             = 1\n\nIt is wrong.\n╷\n│ Warning: b\n│ \n│   on main.tf line 8:\n│    8: b = 1\n╵\n",
         );
         assert_eq!(reported.len(), 2, "{reported:?}");
         assert!(is_at(&reported[0], "a = 1") && reported[0].ends_with("It is wrong."));

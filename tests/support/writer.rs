@@ -64,9 +64,7 @@ impl History {
         let there = member.etcdctl(&["get", &self.prefix, "--prefix", "--keys-only"])?;
         let there: BTreeSet<&str> = there.lines().collect();
         let written = self.written.iter().map(|write| &write.key);
-        Ok(written
-            .filter(|key| !there.contains(key.as_str()))
-            .collect())
+        Ok(written.filter(|key| !there.contains(key.as_str())).collect())
     }
 }
 
@@ -123,9 +121,7 @@ fn while_writing_with(
 ) -> Result<(), Box<dyn Error>> {
     let (result, history) = record_at(login, endpoints, PACE, work)?;
     result?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut listings = endpoints.iter();
     let there =
         listings.find_map(|endpoint| runtime.block_on(keys(endpoint, login, &history.prefix)));
@@ -144,12 +140,7 @@ async fn keys(endpoint: &Endpoint, login: Option<Login>, prefix: &str) -> Option
 }
 
 fn check(history: &History, lost: &[&String], target: &str) -> Result<(), Box<dyn Error>> {
-    let History {
-        written,
-        stale,
-        longest_pause,
-        ..
-    } = history;
+    let History { written, stale, longest_pause, .. } = history;
     let _ = writeln!(
         std::io::stderr(),
         "{}, {target}: {} writes acknowledged, longest pause {} ms",
@@ -158,16 +149,15 @@ fn check(history: &History, lost: &[&String], target: &str) -> Result<(), Box<dy
         longest_pause.as_millis()
     );
     if written.is_empty() || !lost.is_empty() || !stale.is_empty() {
-        return Err(format!(
-            "{} writes; lost: {lost:?}; stale reads: {stale:?}",
-            written.len()
-        )
-        .into());
+        return Err(
+            format!("{} writes; lost: {lost:?}; stale reads: {stale:?}", written.len()).into()
+        );
     }
     Ok(())
 }
 
-/// Writes and reads once in each `period` during `work`. Members that have no certificate on their host are skipped.
+/// Writes and reads once in each `period` during `work`. Members that have no certificate on their
+/// host are skipped.
 pub fn record<T>(
     members: &[Member<'_>],
     period: Duration,
@@ -186,9 +176,7 @@ fn record_at<T>(
     period: Duration,
     work: impl FnOnce() -> T,
 ) -> Result<(T, History), Box<dyn Error>> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     // Keys of an earlier writer must not mask lost ones.
     let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
     Ok(thread::scope(|scope| {
@@ -240,7 +228,9 @@ async fn write(
                 // The host may have other certificates by now.
                 (place, None) => clients[place] = None,
                 (_, Some(Answer::Stale(what))) => history.stale.push(what),
-                (_, Some(Answer::Read(revision))) => history.revision = history.revision.max(revision),
+                (
+                    _, Some(Answer::Read(revision))
+                ) => history.revision = history.revision.max(revision),
                 (_, Some(Answer::Written(write))) => {
                     history.revision = history.revision.max(write.revision);
                     history.written.push(write);
@@ -257,11 +247,7 @@ async fn write(
 async fn put(mut client: Client, key: String) -> Option<Answer> {
     let sent_at = SystemTime::now();
     let answer = client.put(key.as_str(), "x", None).await.ok()?;
-    Some(Answer::Written(Acknowledged {
-        key,
-        revision: answer.header()?.revision(),
-        sent_at,
-    }))
+    Some(Answer::Written(Acknowledged { key, revision: answer.header()?.revision(), sent_at }))
 }
 
 /// Reads a key that was acknowledged, when `known` was the highest revision.
@@ -286,9 +272,7 @@ fn endpoint(member: &Member<'_>, port: u16) -> Endpoint {
 }
 
 async fn connect(endpoint: &Endpoint, login: Option<Login>) -> Option<Client> {
-    let mut options = ConnectOptions::new()
-        .with_connect_timeout(LIMIT)
-        .with_timeout(LIMIT);
+    let mut options = ConnectOptions::new().with_connect_timeout(LIMIT).with_timeout(LIMIT);
     if let Some([roots, certificate, key]) = &endpoint.tls {
         let identity = Identity::from_pem(fs::read(certificate).ok()?, fs::read(key).ok()?);
         let roots = Certificate::from_pem(fs::read(roots).ok()?);

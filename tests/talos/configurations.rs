@@ -23,47 +23,27 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
             "siderolabs/qemu-guest-agent",
             "extensions = [",
         ),
-        (
-            "  platform = \"noclod\"",
-            "nocloud",
-            "platform = \"noclod\"",
-        ),
-        (
-            "  image_format = \"iso.xz\"",
-            "image_format",
-            "image_format = \"iso.xz\"",
-        ),
+        ("  platform = \"noclod\"", "nocloud", "platform = \"noclod\""),
+        ("  image_format = \"iso.xz\"", "image_format", "image_format = \"iso.xz\""),
         ("  mode = \"imager\"", "builder", RESOURCE),
         (
             "  builder {\n    host = \"127.0.0.1\"\n  }",
             "builder requires mode",
             "host = \"127.0.0.1\"",
         ),
-        (
-            "  file_name = \"my image.iso\"",
-            "my_image.iso",
-            "file_name = \"my image.iso\"",
-        ),
+        ("  file_name = \"my image.iso\"", "my_image.iso", "file_name = \"my image.iso\""),
         (
             "  installer {\n    repository = \"127.0.0.1:1/x\"\n    platform = \"noclod\"\n  }",
             "Did you mean \"nocloud\"",
             "platform = \"noclod\"",
         ),
-        (
-            "  kernel_args = [\"talos.platform=metal\"]",
-            "talos.platform",
-            "kernel_args = [",
-        ),
+        ("  kernel_args = [\"talos.platform=metal\"]", "talos.platform", "kernel_args = ["),
         (
             "  schematic = \"customisation: {}\"",
             "customization",
             "schematic = \"customisation: {}\"",
         ),
-        (
-            "  factory_url = \"factory\"",
-            "factory_url",
-            "factory_url = \"factory\"",
-        ),
+        ("  factory_url = \"factory\"", "factory_url", "factory_url = \"factory\""),
         (
             "  installer {\n    repository = \"127.0.0.1:1/X\"\n  }",
             "lower-case",
@@ -75,25 +55,19 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
             "storage = \"rbd-vm\"",
         ),
         (
-            "  overlay {\n    image = \"siderolabs/sbc-raspberrypi\"\n    name = \"rpi_generik\"\n  }",
+            "  overlay {\n    image = \"siderolabs/sbc-raspberrypi\"\n    name = \
+             \"rpi_generik\"\n  }",
             "offers rpi_generic. Did you mean that?",
             "name = \"rpi_generik\"",
         ),
         (
-            "  architecture = \"amd64\"\n  overlay {\n    image = \"siderolabs/sbc-raspberrypi\"\n    name = \"rpi_generic\"\n  }",
+            "  architecture = \"amd64\"\n  overlay {\n    image = \
+             \"siderolabs/sbc-raspberrypi\"\n    name = \"rpi_generic\"\n  }",
             "The overlay requires arm64",
             "architecture = \"amd64\"",
         ),
-        (
-            "  extensions = [null]",
-            "Null element not allowed",
-            "extensions = [null]",
-        ),
-        (
-            "  meta = { \"10\" = null }",
-            "Null element not allowed",
-            "meta = { \"10\" = null }",
-        ),
+        ("  extensions = [null]", "Null element not allowed", "extensions = [null]"),
+        ("  meta = { \"10\" = null }", "Null element not allowed", "meta = { \"10\" = null }"),
         (
             "  proxmox {\n    storage = \"local\"\n    nodes = [\"pve01\", null]\n  }",
             "Null element not allowed",
@@ -126,9 +100,7 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
 #[test]
 fn overwrites_an_unmanaged_file_only_if_allowed() -> Outcome {
     let scene = Scene::new()?;
-    scene
-        .proxmox
-        .put("pve01", "resources", "iso", "mine.iso", b"mine")?;
+    scene.proxmox.put("pve01", "resources", "iso", "mine.iso", b"mine")?;
     scene.artifact(&format!("  file_name = \"mine.iso\"\n{}", on_shared()))?;
     scene.workdir.init()?;
     let apply = scene.workdir.apply()?;
@@ -136,10 +108,7 @@ fn overwrites_an_unmanaged_file_only_if_allowed() -> Outcome {
     apply.expect_output_at("File name already in use", "file_name = \"mine.iso\"");
     let path = scene.proxmox.path("pve01", "resources", "iso", "mine.iso");
     assert_eq!(std::fs::read(&path)?, b"mine");
-    scene.artifact(&format!(
-        "  file_name = \"mine.iso\"\n  overwrite = true\n{}",
-        on_shared()
-    ))?;
+    scene.artifact(&format!("  file_name = \"mine.iso\"\n  overwrite = true\n{}", on_shared()))?;
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     assert_ne!(std::fs::read(&path)?, b"mine");

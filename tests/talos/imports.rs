@@ -19,7 +19,8 @@ fn an_import_block_takes_over_the_files_of_a_copy() -> Outcome {
     let scene = Scene::new()?;
     // The artifact's block is closed first, and the caller closes the last one.
     let copy = format!(
-        "}}\nresource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source = {IMAGE}.image\n{}",
+        "}}\nresource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source = \
+         {IMAGE}.image\n{}",
         on_local()
     );
     scene.artifact(&copy)?;
@@ -27,10 +28,8 @@ fn an_import_block_takes_over_the_files_of_a_copy() -> Outcome {
     scene.workdir.apply()?.expect_ok();
     let name = forget(&scene, COPY)?;
     let id = ["pve01", "pve02", "pve03"].map(|node| format!("{node}/{LOCAL}:iso/{name}"));
-    let block = format!(
-        "import {{\n  provider = etcd\n  to = {COPY}\n  id = \"{}\"\n}}\n",
-        id.join(",")
-    );
+    let block =
+        format!("import {{\n  provider = etcd\n  to = {COPY}\n  id = \"{}\"\n}}\n", id.join(","));
     scene.workdir.write("import.tf", &block)?;
     let apply = scene.workdir.apply()?;
     apply.expect_ok();

@@ -16,22 +16,16 @@ fn uploads_to_each_local_storage_and_repairs_drift() -> Outcome {
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     std::fs::remove_file(scene.proxmox.path("pve02", "local", "iso", name))?;
-    scene
-        .changes()?
-        .expect_output(&format!("pve02: local:iso/{name} is missing"));
+    scene.changes()?.expect_output(&format!("pve02: local:iso/{name} is missing"));
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
-    assert_eq!(
-        scene.proxmox.count("POST", "/upload"),
-        4,
-        "on one node only"
-    );
+    assert_eq!(scene.proxmox.count("POST", "/upload"), 4, "on one node only");
 
     std::fs::write(scene.proxmox.path("pve03", "local", "iso", name), "short")?;
     let size = scene.state("size_bytes")?;
-    scene.changes()?.expect_output(&format!(
-        "pve03: local:iso/{name} has 5 bytes instead of {size}"
-    ));
+    scene
+        .changes()?
+        .expect_output(&format!("pve03: local:iso/{name} has 5 bytes instead of {size}"));
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     scene.workdir.destroy()?.expect_ok();
@@ -52,22 +46,10 @@ fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
     scene.workdir.expect_no_change()?;
     let tag = scene.state("installer_image")?;
     let tag = tag.as_str().unwrap_or_default().to_owned();
-    assert!(
-        tag.starts_with(&format!("{host}/installer:v1.11.5-")),
-        "{tag}"
-    );
+    assert!(tag.starts_with(&format!("{host}/installer:v1.11.5-")), "{tag}");
     let digest = scene.state("installer_image_digest")?;
-    assert!(
-        digest
-            .as_str()
-            .is_some_and(|digest| digest.contains("@sha256:")),
-        "{digest}"
-    );
-    assert!(
-        scene.state("image")?["oci"]
-            .as_str()
-            .is_some_and(|oci| oci.contains("@sha256:"))
-    );
+    assert!(digest.as_str().is_some_and(|digest| digest.contains("@sha256:")), "{digest}");
+    assert!(scene.state("image")?["oci"].as_str().is_some_and(|oci| oci.contains("@sha256:")));
 
     // Move the tag outside the provider.
     let registries = registry::Registries::new(registry::Settings {
@@ -78,12 +60,8 @@ fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
     let other = scene.state("image")?["oci"].clone();
     let other: registry::Reference = other.as_str().unwrap_or_default().parse()?;
     let silent = registry::Progress::silent();
-    scene
-        .runtime
-        .block_on(registries.copy(&other, &at, true, &silent))?;
-    scene
-        .changes()?
-        .expect_output(&format!("tag {tag} points to a different image"));
+    scene.runtime.block_on(registries.copy(&other, &at, true, &silent))?;
+    scene.changes()?.expect_output(&format!("tag {tag} points to a different image"));
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     assert_eq!(scene.state("installer_image_digest")?, digest);
@@ -97,9 +75,10 @@ fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
 fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
     let scene = Scene::new()?;
     let copy = format!(
-        "resource \"talos_artifact\" \"image\" {{\n  provider = etcd\n  talos_version = \"1.11.5\"\n  \
-         kubernetes_version = \"v1.31.4\"\n  factory_url = \"{}\"\n}}\nresource \"talos_artifact_copy\" \"copy\" \
-         {{\n  provider = etcd\n  source = talos_artifact.image.image\n{}}}\n",
+        "resource \"talos_artifact\" \"image\" {{\n  provider = etcd\n  talos_version = \
+         \"1.11.5\"\n  kubernetes_version = \"v1.31.4\"\n  factory_url = \"{}\"\n}}\nresource \
+         \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source = \
+         talos_artifact.image.image\n{}}}\n",
         scene.factory.url(),
         on_local()
     );
@@ -111,9 +90,7 @@ fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
     assert_eq!(state["talos_version"], "v1.11.5");
     assert_eq!(state["kubernetes_version"], "1.31.4");
     assert_eq!(scene.proxmox.files().len(), 3);
-    let ids = state["talos_image_file_ids"]
-        .as_object()
-        .map(serde_json::Map::len);
+    let ids = state["talos_image_file_ids"].as_object().map(serde_json::Map::len);
     assert_eq!(ids, Some(3));
     frozen::keep(scene.workdir.directory(), &[])?;
     scene.workdir.destroy()?.expect_ok();
@@ -148,11 +125,7 @@ mod soak {
         plan.expect_output(&format!("{SHARED}:iso/{name}"));
         plan.expect_output(&format!("upload {SHARED}:iso/{name}"));
         scene.workdir.apply()?.expect_ok();
-        assert_eq!(
-            scene.proxmox.count("POST", "/upload"),
-            1,
-            "once for all nodes"
-        );
+        assert_eq!(scene.proxmox.count("POST", "/upload"), 1, "once for all nodes");
         assert_eq!(scene.proxmox.files().len(), 1);
         let front = scene.factory.front();
         let image = front.image(ID, "v1.11.5", "nocloud-amd64.iso");

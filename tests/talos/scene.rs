@@ -67,10 +67,7 @@ impl Scene {
         // Keep the developer's registry credentials and cache out of the test.
         scene.workdir.write("auth.json", "{}")?;
         let cache = scene.workdir.directory().join("cache");
-        std::fs::write(
-            scene.workdir.directory().join("ca.pem"),
-            scene.proxmox.ca_pem(),
-        )?;
+        std::fs::write(scene.workdir.directory().join("ca.pem"), scene.proxmox.ca_pem())?;
         let mut scene = scene;
         scene.workdir.environment.push(("XDG_CACHE_HOME", cache));
         Ok(scene)
@@ -113,8 +110,7 @@ provider "etcd" {{
 
     /// Writes the configuration: the provider blocks followed by `body`.
     pub(crate) fn write(&self, body: &str) -> Result<(), Box<dyn Error>> {
-        self.workdir
-            .write("main.tf", &format!("{}{body}", self.head()))
+        self.workdir.write("main.tf", &format!("{}{body}", self.head()))
     }
 
     /// A scene in which an artifact with these lines has been applied.
@@ -142,13 +138,15 @@ provider "etcd" {{
 /// A `proxmox` block for the shared storage.
 pub(crate) fn on_shared() -> String {
     format!(
-        "  proxmox {{\n    storage = \"{SHARED}\"\n    nodes   = [\"pve01\", \"pve02\", \"pve03\"]\n  }}\n"
+        "  proxmox {{\n    storage = \"{SHARED}\"\n    nodes   = [\"pve01\", \"pve02\", \
+         \"pve03\"]\n  }}\n"
     )
 }
 
 /// A `proxmox` block for each node's local storage.
 pub(crate) fn on_local() -> String {
     format!(
-        "  proxmox {{\n    storage = \"{LOCAL}\"\n    nodes   = [\"pve01\", \"pve02\", \"pve03\"]\n  }}\n"
+        "  proxmox {{\n    storage = \"{LOCAL}\"\n    nodes   = [\"pve01\", \"pve02\", \
+         \"pve03\"]\n  }}\n"
     )
 }

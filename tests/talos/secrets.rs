@@ -103,21 +103,16 @@ fn no_login_is_written_anywhere() -> Outcome {
             .password(TICKET_PASSWORD)
             .grant(
                 "/storage",
-                &[
-                    "Datastore.Audit",
-                    "Datastore.Allocate",
-                    "Datastore.AllocateTemplate",
-                ],
+                &["Datastore.Audit", "Datastore.Allocate", "Datastore.AllocateTemplate"],
             )
             .token("images", TOKEN_SECRET),
     );
     let mut scene = Scene::with(spec)?;
     let front = scene.factory.front();
     front.require_login_of_a_proxy(&format!("Basic {FACTORY_LOGIN}"));
-    let registry = scene.runtime.block_on(RegistryServer::start(Options {
-        login: Login::Basic,
-        ..Options::default()
-    }));
+    let registry = scene
+        .runtime
+        .block_on(RegistryServer::start(Options { login: Login::Basic, ..Options::default() }));
     let host = registry.host().to_owned();
     let auth = serde_json::json!({"auths": {&host: {"username": USER, "password": PASSWORD}}});
     scene.workdir.write(LOGINS, &auth.to_string())?;

@@ -78,9 +78,7 @@ fn an_apply_waits_for_the_copy_of_another_state_and_adopts_it() -> Outcome {
     let [first, second] = [machine(&proxmox)?, machine(&proxmox)?];
     proxmox.hold_tasks();
     let uploading = first.start(&APPLY, &first.directory().join("log"))?;
-    until("the copy task runs", || {
-        proxmox.count("GET", "/tasks/UPID") > 0
-    })?;
+    until("the copy task runs", || proxmox.count("GET", "/tasks/UPID") > 0)?;
     // Proxmox copies in place, so the storage lists what it has written so far.
     fs::create_dir_all(file.parent().ok_or("a directory")?)?;
     fs::write(&file, &IMAGE[..IMAGE.len() / 2])?;

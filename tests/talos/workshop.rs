@@ -43,13 +43,7 @@ impl Workshop {
         }));
         let imager = build_host::publish(host, pulled_from.host())?;
         let before = footprint::footprint(host)?;
-        Ok(Self {
-            scene,
-            lab,
-            imager,
-            _images: pulled_from,
-            before,
-        })
+        Ok(Self { scene, lab, imager, _images: pulled_from, before })
     }
 
     pub(crate) fn host(&self) -> &Host {
@@ -69,8 +63,8 @@ impl Workshop {
     fn head(&self) -> String {
         let host = self.host();
         let ssh = format!(
-            "provider \"etcd\" {{\n  ssh {{\n    user = \"{}\"\n    private_key_file = \"{}\"\n    known_hosts_file = \
-             \"{}\"\n  }}\n",
+            "provider \"etcd\" {{\n  ssh {{\n    user = \"{}\"\n    private_key_file = \
+                 \"{}\"\n    known_hosts_file = \"{}\"\n  }}\n",
             host.user(),
             host.private_key_file().display(),
             host.known_hosts_file().display(),
@@ -96,8 +90,8 @@ impl Workshop {
         lines: &str,
     ) -> Result<(), Box<dyn Error>> {
         let resource = format!(
-            "resource \"talos_artifact\" \"image\" {{\n  provider      = etcd\n  talos_version = \"v1.11.5\"\n  mode          \
-             = \"imager\"\n{builder}{lines}\n}}\n"
+            "resource \"talos_artifact\" \"image\" {{\n  provider      = etcd\n  talos_version = \
+             \"v1.11.5\"\n  mode          = \"imager\"\n{builder}{lines}\n}}\n"
         );
         workdir.write("main.tf", &format!("{}{resource}", self.head()))
     }
@@ -112,7 +106,8 @@ impl Workshop {
     pub(crate) fn in_registry(&self) -> String {
         let host = self.scene.registry.host();
         format!(
-            "{}  installer {{\n    repository = \"{host}/installer\"\n    platform   = \"metal\"\n  }}\n",
+            "{}  installer {{\n    repository = \"{host}/installer\"\n    platform   = \
+             \"metal\"\n  }}\n",
             self.kept()
         )
     }

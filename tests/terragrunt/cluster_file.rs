@@ -36,8 +36,8 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
             "    use_sdn ",
             "    public_ipv4 = \"192.168.1.0/24\"\n    use_sdn ",
             "network.public_ipv4",
-            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn, ipv6. modules/address-plan \
-             derives the addresses from cluster_id.",
+            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn, \
+             ipv6. modules/address-plan derives the addresses from cluster_id.",
         ),
     ] {
         tree.edit(FILE, from, to)?;
@@ -60,8 +60,7 @@ fn a_missing_value_stops_its_own_cluster_alone() -> Outcome {
         assert_ne!(plan.code, 0, "{plan}");
         plan.expect_output(&format!("{FILE} does not set cluster_id"));
     }
-    tree.terragrunt("clusters/cluster-101/compute", &["plan"])?
-        .expect_ok();
+    tree.terragrunt("clusters/cluster-101/compute", &["plan"])?.expect_ok();
     Ok(())
 }
 
@@ -74,8 +73,7 @@ fn a_file_that_cannot_be_read_stops_its_own_cluster_alone() -> Outcome {
         "cluster_name  = \"luna\"",
         "cluster_name  = \"luna",
     )?;
-    tree.all("clusters/cluster-101", &["plan", "-no-color"])?
-        .expect_ok();
+    tree.all("clusters/cluster-101", &["plan", "-no-color"])?.expect_ok();
     let networks = tree.terragrunt("common/0-sdn-setup", &["plan"])?;
     assert_ne!(networks.code, 0, "{networks}");
     networks.expect_output("clusters/cluster-102/cluster.hcl cannot be read");
@@ -97,8 +95,8 @@ fn a_plan_lists_the_required_networks() -> Outcome {
     let plan = tree.terragrunt(UNIT, &["plan"])?;
     plan.expect_ok();
     plan.expect_output(
-        "fd00:103::/64 with gateway fd00:103::1, 10.0.103.0/24 with gateway 10.0.103.1: modules/address-plan makes all \
-         addresses",
+        "fd00:103::/64 with gateway fd00:103::1, 10.0.103.0/24 with gateway 10.0.103.1: \
+         modules/address-plan makes all addresses",
     );
     Ok(())
 }
@@ -118,8 +116,7 @@ fn a_cluster_without_a_mesh_has_no_mesh_settings() -> Outcome {
     plan.expect_output("use_sdn is true, but bridge_mesh or mesh_mtu is missing");
     tree.edit(FILE, "use_sdn       = true", "use_sdn       = false")?;
     for unit in ["compute", "config"] {
-        tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?
-            .expect_ok();
+        tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?.expect_ok();
     }
     Ok(())
 }
@@ -130,15 +127,10 @@ fn an_ipv4_only_cluster_plans_no_ipv6_address() -> Outcome {
     tree.pretend_artifacts()?;
     tree.edit(FILE, "    use_sdn ", "    ipv6 = false\n    use_sdn ")?;
     let cluster = "clusters/cluster-103";
-    tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?
-        .expect_ok();
+    tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?.expect_ok();
     let plan = tree.all(cluster, &["plan", "-no-color"])?;
     plan.expect_ok();
-    for words in [
-        "\"10.0.103.11/24\"",
-        "endpoint = \"10.0.103.11\"",
-        "ipv6.enabled=false",
-    ] {
+    for words in ["\"10.0.103.11/24\"", "endpoint = \"10.0.103.11\"", "ipv6.enabled=false"] {
         plan.expect_output(words);
     }
     assert!(!plan.text.contains("fd00:"), "{plan}");
@@ -152,8 +144,7 @@ fn nodes_receive_the_settings_from_the_guide() -> Outcome {
     let lines = page::code("docs/guides/talos-clusters.md", "## 1. ", "hcl")?;
     tree.edit(FILE, "  artifact_overrides = {}", &lines.concat())?;
     let unit = "clusters/cluster-103/config";
-    tree.terragrunt(unit, &["apply", "-auto-approve"])?
-        .expect_ok();
+    tree.terragrunt(unit, &["apply", "-auto-approve"])?.expect_ok();
     let configurations = tree.json(unit, &["output", "-json", "machine_configurations"])?;
     let text = configurations["terracp01"].as_str().ok_or("a text")?;
     for line in [
@@ -173,18 +164,11 @@ fn the_commands_of_a_copied_readme_overwrite_no_login() -> Outcome {
     tree.pretend_artifacts()?;
     tree.edit(FILE, "\"terra\"", "\"ceres\"")?;
     let cluster = "clusters/cluster-103";
-    tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?
-        .expect_ok();
-    tree.pretend(
-        &format!("{cluster}/bootstrap"),
-        &json!({"kubeconfig": "of ceres"}),
-    )?;
+    tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?.expect_ok();
+    tree.pretend(&format!("{cluster}/bootstrap"), &json!({"kubeconfig": "of ceres"}))?;
     let readme = fs::read_to_string(tree.live(cluster).join("README.md"))?;
-    let commands: Vec<_> = readme
-        .lines()
-        .skip_while(|line| !line.starts_with("name="))
-        .take(3)
-        .collect();
+    let commands: Vec<_> =
+        readme.lines().skip_while(|line| !line.starts_with("name=")).take(3).collect();
     let commands = format!("mkdir ~/.kube ~/.talos\n{}", commands.join("\n"));
     tree.shell(cluster, &commands)?.expect_ok();
     let login = fs::read_to_string(tree.live("../.kube/ceres"))?;

@@ -13,7 +13,8 @@ use crate::tree::{Tree, copy};
 /// No user has its identity.
 const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
-/// A tree for plans that are refused. The provider would refuse this address too, without connecting.
+/// A tree for plans that are refused. The provider would refuse this address too, without
+/// connecting.
 fn without_hosts() -> Result<Tree, Box<dyn Error>> {
     let mut tree = Tree::new()?;
     tree.set("ETCD_HOSTS", "127.0.0.1");
@@ -50,10 +51,7 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
             "locals {}\ninputs = { metrics_port = 2381 }\n".to_owned(),
             "has inputs, which would be ignored",
         ),
-        (
-            "locals {\nclient_port = port(2379)\n}\n".to_owned(),
-            "There is no function named",
-        ),
+        ("locals {\nclient_port = port(2379)\n}\n".to_owned(), "There is no function named"),
     ] {
         fs::write(tree.live("etcd/k8s/cluster.hcl"), content)?;
         let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
@@ -96,28 +94,12 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     assert_eq!(state.mode() & 0o777, 0o700, "it may hold secrets");
 
     for (cluster, port) in [("k8s", 2379), ("events", 2479), ("config", 2579)] {
-        let member = Member {
-            host: first,
-            cluster,
-            key: "1",
-            port,
-            other_port: None,
-        };
+        let member = Member { host: first, cluster, key: "1", port, other_port: None };
         let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
-        assert_eq!(
-            health.matches("is healthy").count(),
-            3,
-            "{cluster}: {health}"
-        );
+        assert_eq!(health.matches("is healthy").count(), 3, "{cluster}: {health}");
     }
     second.root_text(&["systemctl", "is-active", "step-ca"])?;
-    let config = Member {
-        host: first,
-        cluster: "config",
-        key: "1",
-        port: 2579,
-        other_port: None,
-    };
+    let config = Member { host: first, cluster: "config", key: "1", port: 2579, other_port: None };
     let status = config.etcdctl(&["auth", "status"])?;
     assert!(status.contains("Authentication Status: true"), "{status}");
     let backups = first.root_text(&["sh", "-c", "ls /var/lib/etcd/backups/*/*/*/*.db.age"])?;
@@ -127,10 +109,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
         "-c",
         "grep -h OnCalendar /etc/systemd/system/etcd-backup-*.timer",
     ])?;
-    assert_eq!(
-        calendars,
-        "OnCalendar=*:0/30\nOnCalendar=0/6:00\nOnCalendar=*:0/30"
-    );
+    assert_eq!(calendars, "OnCalendar=*:0/30\nOnCalendar=0/6:00\nOnCalendar=*:0/30");
     let flags = tree.json("etcd/k8s", &["output", "-json", "apiserver_flags"])?;
     let servers = site.hosts().iter();
     let servers = servers.map(|host| format!("https://{}:2379", host.address()));
@@ -138,10 +117,8 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     assert_eq!(flags[0], format!("--etcd-servers={}", servers.join(",")));
     // The files that an API server's flags name exist on its host.
     for flag in flags.as_array().into_iter().flatten().skip(1) {
-        let (_, file) = flag
-            .as_str()
-            .and_then(|flag| flag.split_once('='))
-            .ok_or("a flag with a file")?;
+        let (_, file) =
+            flag.as_str().and_then(|flag| flag.split_once('=')).ok_or("a flag with a file")?;
         assert!(file.starts_with("/etc/etcd-client/ssl/"), "{flags}");
         second.root_text(&["test", "-r", file])?;
     }
@@ -177,30 +154,19 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
         format!("extra_options = {{ auth-token = \"jwt,sign-method=RS256,priv-key={KEY}\" }}");
     tree.edit(shared, "    issuer ", &format!("    {option}\n    issuer "))?;
     // It has options of its own.
-    tree.edit(
-        "etcd/config/cluster.hcl",
-        "extra_options ",
-        "# extra_options ",
-    )?;
+    tree.edit("etcd/config/cluster.hcl", "extra_options ", "# extra_options ")?;
     let apply = tree.all("etcd", &["apply", "-no-color"])?;
     assert_ne!(apply.code, 0, "{apply}");
     apply.expect_output("Change of cluster events");
     let mut met = 0;
     for host in site.hosts() {
-        let files = host.root_text(&[
-            "sh",
-            "-c",
-            &format!("grep -l {KEY} /etc/etcd/*.yaml || true"),
-        ])?;
+        let files =
+            host.root_text(&["sh", "-c", &format!("grep -l {KEY} /etc/etcd/*.yaml || true")])?;
         met += files.lines().count();
     }
     assert_eq!(met, 1, "members that got the option");
     fs::write(tree.live(shared), good)?;
-    tree.edit(
-        "etcd/config/cluster.hcl",
-        "# extra_options ",
-        "extra_options ",
-    )?;
+    tree.edit("etcd/config/cluster.hcl", "# extra_options ", "extra_options ")?;
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     Ok(())
 }
@@ -215,11 +181,7 @@ mod soak {
     fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
         let tree = without_hosts()?;
         copy(&tree.live("etcd/k8s"), &tree.live("etcd/other"))?;
-        tree.edit(
-            "etcd/other/cluster.hcl",
-            "client_port  = 2379",
-            "client_port  = 2979",
-        )?;
+        tree.edit("etcd/other/cluster.hcl", "client_port  = 2379", "client_port  = 2979")?;
         for unit in ["etcd/other", "etcd/k8s"] {
             let plan = tree.terragrunt(unit, &["plan"])?;
             assert_ne!(plan.code, 0, "{plan}");
@@ -246,30 +208,17 @@ mod soak {
             let reported = |line: &&str| words.iter().all(|word| line.contains(word));
             assert!(lines.iter().any(reported), "{words:?}: {lines:#?}");
         };
-        says(&[
-            "k8s",
-            "etcd-k8s-2.service is stopped",
-            "(cd k8s && terragrunt apply)",
-        ]);
+        says(&["k8s", "etcd-k8s-2.service is stopped", "(cd k8s && terragrunt apply)"]);
         says(&["ca", &first.address().to_string(), "unreachable"]);
 
         let apply = tree.all("etcd", &["apply", "-no-color"])?;
         apply.expect_ok();
         apply.expect_output("2 of 3 members healthy");
-        let member = Member {
-            host: third,
-            cluster: "k8s",
-            key: "3",
-            port: 2379,
-            other_port: None,
-        };
+        let member = Member { host: third, cluster: "k8s", key: "3", port: 2379, other_port: None };
         member.etcdctl(&["endpoint", "health"])?;
 
         // It never comes back.
-        for (name, value) in [
-            ("ETCD_PROTECTED", "false"),
-            ("ETCD_FORGET_UNREACHABLE", "true"),
-        ] {
+        for (name, value) in [("ETCD_PROTECTED", "false"), ("ETCD_FORGET_UNREACHABLE", "true")] {
             tree.set(name, value);
         }
         tree.all("etcd", &["apply", "-no-color"])?.expect_ok();

@@ -8,11 +8,8 @@ use tests::Outcome;
 use crate::tree::{Tree, files};
 
 /// Number, name and purpose of each cluster.
-pub(crate) const CLUSTERS: [(&str, &str, &str); 3] = [
-    ("101", "sol", "production"),
-    ("102", "luna", "staging"),
-    ("103", "terra", "development"),
-];
+pub(crate) const CLUSTERS: [(&str, &str, &str); 3] =
+    [("101", "sol", "production"), ("102", "luna", "staging"), ("103", "terra", "development")];
 
 #[test]
 fn the_tree_is_complete() -> Outcome {
@@ -72,8 +69,7 @@ fn the_tree_is_complete() -> Outcome {
 fn everything_is_formatted() -> Outcome {
     let tree = Tree::new()?;
     tree.terragrunt("", &["hcl", "fmt", "--check"])?.expect_ok();
-    tree.tofu(&tree.module(""), &["fmt", "-recursive", "-check", "-diff"])?
-        .expect_ok();
+    tree.tofu(&tree.module(""), &["fmt", "-recursive", "-check", "-diff"])?.expect_ok();
     Ok(())
 }
 
@@ -96,10 +92,7 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
             };
             let mut dependencies = names(&unit["dependencies"]);
             dependencies.sort();
-            (
-                unit["path"].as_str().unwrap_or_default().to_owned(),
-                dependencies,
-            )
+            (unit["path"].as_str().unwrap_or_default().to_owned(), dependencies)
         })
         .collect();
     let needs = |unit: &str| units[unit].iter().map(String::as_str).collect::<Vec<_>>();
@@ -115,11 +108,7 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
         );
         assert_eq!(
             needs(&format!("{cluster}/config")),
-            [
-                "artifacts/images",
-                "artifacts/registry",
-                &format!("{cluster}/compute")
-            ]
+            ["artifacts/images", "artifacts/registry", &format!("{cluster}/compute")]
         );
         assert_eq!(
             needs(&format!("{cluster}/bootstrap")),
@@ -141,10 +130,7 @@ fn artifacts_know_no_cluster() -> Outcome {
     }
     let schematic = fs::read_to_string(tree.live("common/install-schematic.hcl"))?;
     for (_, name, _) in CLUSTERS {
-        assert!(
-            !schematic.contains(&format!("-{name}")),
-            "{name} is in {schematic}"
-        );
+        assert!(!schematic.contains(&format!("-{name}")), "{name} is in {schematic}");
     }
     Ok(())
 }
@@ -161,10 +147,7 @@ fn every_unit_of_a_kind_is_the_same_text() -> Outcome {
                 )
             })
             .collect::<Result<Vec<_>, _>>()?;
-        assert!(
-            texts.iter().all(|text| *text == texts[0]),
-            "{unit} differs between clusters"
-        );
+        assert!(texts.iter().all(|text| *text == texts[0]), "{unit} differs between clusters");
     }
     Ok(())
 }
@@ -199,10 +182,7 @@ fn one_setting_selects_the_image_builder() -> Outcome {
     ] {
         assert_eq!(factory[input], expected);
     }
-    assert_eq!(
-        factory["kernel_args"],
-        json!(["talos.unified_cgroup_hierarchy=1"])
-    );
+    assert_eq!(factory["kernel_args"], json!(["talos.unified_cgroup_hierarchy=1"]));
     assert_eq!(
         factory["system_extensions"],
         json!([
@@ -213,11 +193,7 @@ fn one_setting_selects_the_image_builder() -> Outcome {
         ])
     );
 
-    tree.edit(
-        schematic,
-        "mode        = \"factory\"",
-        "mode        = \"imager\"",
-    )?;
+    tree.edit(schematic, "mode        = \"factory\"", "mode        = \"imager\"")?;
     let own = inputs(&tree)?;
     assert_eq!(
         own["custom_extensions"],
@@ -225,7 +201,11 @@ fn one_setting_selects_the_image_builder() -> Outcome {
     );
     assert_eq!(
         own["installer"],
-        json!({"repository": "registry.example.org/infra/talos-frr-installer", "tag": "v1.11.5", "platform": "metal"})
+        json!({
+            "repository": "registry.example.org/infra/talos-frr-installer",
+            "tag": "v1.11.5",
+            "platform": "metal"
+        })
     );
     assert_eq!(own["iso_name"], "talos-frr-v1.11.5-nocloud-amd64.iso");
     let pinned = own["system_extensions"].to_string();
@@ -240,21 +220,10 @@ fn one_setting_selects_the_image_builder() -> Outcome {
 
     // A single list of image references works too.
     tree.edit(schematic, "install_system_extensions =", "unused =")?;
-    tree.edit(
-        schematic,
-        "install_system_extension_images =",
-        "install_system_extensions =",
-    )?;
-    assert_eq!(
-        inputs(&tree)?["system_extensions"],
-        own["system_extensions"]
-    );
+    tree.edit(schematic, "install_system_extension_images =", "install_system_extensions =")?;
+    assert_eq!(inputs(&tree)?["system_extensions"], own["system_extensions"]);
 
-    tree.edit(
-        schematic,
-        "build_extension      = false",
-        "build_extension      = true",
-    )?;
+    tree.edit(schematic, "build_extension      = false", "build_extension      = true")?;
     let found = tree.json("artifacts", &["find", "--json", "--dependencies"])?;
     let images = found
         .as_array()

@@ -19,12 +19,7 @@ fn every_variable_of_the_etcd_module_can_be_shared_and_overridden() -> Outcome {
     for entry in fs::read_dir(tree.module("etcd-cluster"))? {
         let text = fs::read_to_string(entry?.path()).unwrap_or_default();
         names.extend(text.lines().filter_map(|line| {
-            Some(
-                line.strip_prefix("variable \"")?
-                    .split_once('"')?
-                    .0
-                    .to_owned(),
-            )
+            Some(line.strip_prefix("variable \"")?.split_once('"')?.0.to_owned())
         }));
     }
     assert!(names.len() > 60, "{names:?}");
@@ -69,13 +64,10 @@ fn maps_merge_and_lists_replace_in_both_halves() -> Outcome {
     add(
         &tree,
         "common/clusters.hcl",
-        "network = { ipv6 = false, public_mtu = 1 }\nmesh_interface = \"eth1\"\nnameservers = [1]\nconfig_patches = [1]",
+        "network = { ipv6 = false, public_mtu = 1 }\nmesh_interface = \"eth1\"\nnameservers = \
+         [1]\nconfig_patches = [1]",
     )?;
-    add(
-        &tree,
-        "clusters/cluster-103/cluster.hcl",
-        "nameservers = [2]\nconfig_patches = null",
-    )?;
+    add(&tree, "clusters/cluster-103/cluster.hcl", "nameservers = [2]\nconfig_patches = null")?;
     let talos = inputs(&tree, "clusters/cluster-103/config")?;
     assert_eq!(
         json!([
@@ -105,18 +97,8 @@ fn a_shared_file_may_have_helpers_but_no_misspelt_setting() -> Outcome {
         tree.terragrunt("etcd/k8s", &command)?.expect_ok();
     }
     for (file, unit, name, nearest) in [
-        (
-            "common/etcd.hcl",
-            "etcd/k8s",
-            "snapshot_cuont",
-            "snapshot_count",
-        ),
-        (
-            "common/clusters.hcl",
-            "clusters/cluster-103/compute",
-            "nameserver",
-            "nameservers",
-        ),
+        ("common/etcd.hcl", "etcd/k8s", "snapshot_cuont", "snapshot_count"),
+        ("common/clusters.hcl", "clusters/cluster-103/compute", "nameserver", "nameservers"),
     ] {
         add(&tree, file, &format!("{name} = 1"))?;
         let plan = tree.terragrunt(unit, &["plan"])?;

@@ -45,19 +45,11 @@ impl Tree {
         for name in ["live", "modules"] {
             copy(&examples.join(name), &directory.path().join(name))?;
         }
-        let mut tree = Self {
-            home,
-            provider,
-            directory,
-            environment: Vec::new(),
-            site: None,
-        };
+        let mut tree = Self { home, provider, directory, environment: Vec::new(), site: None };
         // The lab's factory and registry have the images of these versions.
-        for (current, tested) in [
-            ("v1.13.9", "v1.11.5"),
-            ("1.35.4", "1.31.4"),
-            ("1.19.3", "1.18.4"),
-        ] {
+        for (current, tested) in
+            [("v1.13.9", "v1.11.5"), ("1.35.4", "1.31.4"), ("1.19.3", "1.18.4")]
+        {
             tree.edit("common/versions.hcl", current, tested)?;
         }
         let own = tree.directory.path().display().to_string();
@@ -65,10 +57,7 @@ impl Tree {
         // The examples default to the public factory.
         tree.set("TALOS_FACTORY_URL", "https://factory.test");
         tree.set("PROXMOX_VE_ENDPOINT", "https://pve01.test:8006");
-        tree.set(
-            "PROXMOX_VE_API_TOKEN",
-            "terraform@pve!live=00000000-0000-0000-0000-000000000000",
-        );
+        tree.set("PROXMOX_VE_API_TOKEN", "terraform@pve!live=00000000-0000-0000-0000-000000000000");
         Ok(tree)
     }
 
@@ -159,9 +148,7 @@ impl Tree {
     pub(crate) fn shell(&self, directory: &str, commands: &str) -> Result<Run, Box<dyn Error>> {
         let terragrunt = self.command(Cli::Terragrunt, &self.live(directory))?;
         let mut shell = Command::new("sh");
-        shell
-            .args(["-c", commands])
-            .current_dir(self.live(directory));
+        shell.args(["-c", commands]).current_dir(self.live(directory));
         copy_environment(&terragrunt, &mut shell);
         shell
             .env("TG_NO_COLOR", "true")
@@ -202,14 +189,10 @@ impl Tree {
 
     fn command(&self, cli: Cli, directory: &Path) -> Result<Command, Box<dyn Error>> {
         let mut command = self.provider.command(&self.home, cli, directory)?;
-        let ours: Vec<_> = command
-            .get_envs()
-            .map(|(name, _)| name.to_owned())
-            .collect();
+        let ours: Vec<_> = command.get_envs().map(|(name, _)| name.to_owned()).collect();
         for (name, _) in std::env::vars_os() {
-            let is_inherited = INHERITED
-                .iter()
-                .any(|start| name.to_string_lossy().starts_with(start));
+            let is_inherited =
+                INHERITED.iter().any(|start| name.to_string_lossy().starts_with(start));
             if is_inherited && !ours.contains(&name) {
                 command.env_remove(name);
             }
@@ -221,14 +204,9 @@ impl Tree {
         let program = PathBuf::from(command.get_program());
         let own = command.get_envs().find(|(name, _)| *name == "PATH");
         let path = own.and_then(|(_, path)| path.map(OsStr::to_owned));
-        let path = path
-            .or_else(|| std::env::var_os("PATH"))
-            .unwrap_or_default();
+        let path = path.or_else(|| std::env::var_os("PATH")).unwrap_or_default();
         let directories = program.parent().map(Path::to_owned).into_iter();
-        command.env(
-            "PATH",
-            std::env::join_paths(directories.chain(std::env::split_paths(&path)))?,
-        );
+        command.env("PATH", std::env::join_paths(directories.chain(std::env::split_paths(&path)))?);
         Ok(command)
     }
 
@@ -295,7 +273,8 @@ impl Tree {
             "artifacts/registry",
             &json!({
                 "talos_image_file_ids": {"pve01": iso, "pve02": iso, "pve03": iso},
-                "talos_image_file_name": format!("talos-{version}.iso"), "talos_image_id": "2c80398a",
+                "talos_image_file_name": format!("talos-{version}.iso"), "talos_image_id": "2c80398\
+                    a",
                 "talos_version": version, "kubernetes_version": kubernetes,
             }),
         )
@@ -315,12 +294,7 @@ pub(crate) fn replace(directory: &Path, with: &Path) -> Result<(), Box<dyn Error
 
 /// Copies a directory recursively, without the files that runs leave in a checkout.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<(), Box<dyn Error>> {
-    const LEFT: [&str; 4] = [
-        ".terragrunt-cache",
-        ".terraform",
-        ".terraform.lock.hcl",
-        ".state",
-    ];
+    const LEFT: [&str; 4] = [".terragrunt-cache", ".terraform", ".terraform.lock.hcl", ".state"];
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;

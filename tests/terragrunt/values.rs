@@ -42,11 +42,7 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             assert_eq!(unit["workers"], 3);
             assert_eq!(unit["proxmox_nodes"], json!(NODES));
             assert_eq!(unit["network"], network, "{cluster}");
-            assert_eq!(
-                unit["gua_prefix"],
-                Json::Null,
-                "no address of a third party"
-            );
+            assert_eq!(unit["gua_prefix"], Json::Null, "no address of a third party");
             assert_eq!(unit["artifact_overrides"], json!({}));
             assert_eq!(unit["talos_version"], "v1.11.5");
             assert_eq!(unit["kubernetes_version"], "1.31.4");
@@ -71,14 +67,10 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             .map(|i| format!("{name}cp0{i}"))
             .chain((1..=3).map(|i| format!("{name}wk0{i}")))
             .collect();
-        let machines = bootstrap["machine_ids"]
-            .as_object()
-            .ok_or("nodes by name")?;
+        let machines = bootstrap["machine_ids"].as_object().ok_or("nodes by name")?;
         assert!(machines.keys().eq(&names), "{machines:?}");
         let text = fs::read_to_string(tree.live(&cluster).join("cluster.hcl"))?;
-        let hostnames = NODES
-            .map(|node| format!("\"{node}.example.org\""))
-            .join(", ");
+        let hostnames = NODES.map(|node| format!("\"{node}.example.org\"")).join(", ");
         let line = format!("  proxmox_hostnames = [{hostnames}]\n");
         assert!(text.contains(&line), "{text}");
     }
@@ -129,14 +121,10 @@ fn an_upgrade_changes_only_the_images_in_a_machine_configuration() -> Outcome {
     let (tree, unit) = (Tree::new()?, "clusters/cluster-103/config");
     let generated = |version| -> Result<Vec<String>, Box<dyn Error>> {
         tree.pretend_artifacts_of(version)?;
-        tree.terragrunt(unit, &["apply", "-auto-approve"])?
-            .expect_ok();
+        tree.terragrunt(unit, &["apply", "-auto-approve"])?.expect_ok();
         let all = tree.json(unit, &["output", "-json", "machine_configurations"])?;
         let lines = all["terracp01"].as_str().ok_or("a text")?.lines();
-        Ok(lines
-            .filter(|line| !line.contains("image: "))
-            .map(str::to_owned)
-            .collect())
+        Ok(lines.filter(|line| !line.contains("image: ")).map(str::to_owned).collect())
     };
     // The oldest supported Talos provider generates other defaults for these two versions.
     assert_eq!(generated("v1.7.7")?, generated("v1.8.4")?);

@@ -12,9 +12,7 @@ use crate::options::Options;
 #[proc_macro_derive(Model, attributes(tf))]
 pub fn derive_model(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
-    expand(&input)
-        .unwrap_or_else(Error::into_compile_error)
-        .into()
+    expand(&input).unwrap_or_else(Error::into_compile_error).into()
 }
 
 /// What one field contributes to each generated item.
@@ -35,11 +33,8 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let Data::Struct(data) = &input.data else {
         return Err(Error::new_spanned(input, "a model is a struct"));
     };
-    let fields: Vec<Parts> = data
-        .fields
-        .iter()
-        .map(|field| parts(&input.ident, field))
-        .collect::<Result<_, _>>()?;
+    let fields: Vec<Parts> =
+        data.fields.iter().map(|field| parts(&input.ident, field)).collect::<Result<_, _>>()?;
     let Some(Parts { first, .. }) = fields.first() else {
         return Err(Error::new_spanned(input, "a model has at least one field"));
     };
@@ -48,10 +43,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     };
     let (constants, declare) = (all(|field| &field.constant), all(|field| &field.declare));
     let (decode, write) = (all(|field| &field.decode), all(|field| &field.write));
-    let (unknown, mark_unknown) = (
-        all(|field| &field.unknown),
-        all(|field| &field.mark_unknown),
-    );
+    let (unknown, mark_unknown) = (all(|field| &field.unknown), all(|field| &field.mark_unknown));
     let accessors = all(|field| &field.accessors);
     let (name, description) = (&input.ident, Options::parse(&input.attrs)?.description);
     Ok(quote! {
@@ -91,10 +83,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
 
 fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
     let Some(ident) = &field.ident else {
-        return Err(Error::new_spanned(
-            field,
-            "the fields of a model have names",
-        ));
+        return Err(Error::new_spanned(field, "the fields of a model have names"));
     };
     let (options, ty, visibility) = (Options::parse(&field.attrs)?, &field.ty, &field.vis);
     if options.has("flatten") {
@@ -126,27 +115,26 @@ fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
         )
     } else {
         let mode = format_ident!("{}", options.mode());
-        let flags = ["sensitive", "write_only"]
-            .into_iter()
-            .filter(|flag| options.has(flag));
+        let flags = ["sensitive", "write_only"].into_iter().filter(|flag| options.has(flag));
         let flags = flags.map(|flag| format_ident!("{flag}"));
-        let nested = options
-            .has("nested")
-            .then(|| quote!(.with_members(&#as_field::members())));
+        let nested = options.has("nested").then(|| quote!(.with_members(&#as_field::members())));
         let attribute = quote!(::model::Attribute::#mode(#name, #as_field::ty(), #description));
-        (
-            quote!(new(#name)),
-            quote!(block.attributes.push(#attribute #(.#flags())* #nested);),
-        )
+        (quote!(new(#name)), quote!(block.attributes.push(#attribute #(.#flags())* #nested);))
     };
     let is_computed = options.mode() == "computed";
     let is_input = !is_computed && !options.has("write_only") && !options.has("may_be_unknown");
     let when = |is_due: bool, code| if is_due { code } else { TokenStream::new() };
     Ok(Parts {
-        constant: quote!(#visibility const #constant: ::model::AttributeName = ::model::AttributeName::#path;),
+        constant: quote!(
+            #visibility const #constant: ::model::AttributeName = ::model::AttributeName::#path;
+        ),
         first: quote!(#name),
         declare,
-        decode: quote!(#ident: ::model::field::decode_at(value.get(#name), || Self::#constant.into(), problems),),
+        decode: quote!(
+            #ident: ::model::field::decode_at(
+                value.get(#name), || Self::#constant.into(), problems
+            ),
+        ),
         write: quote!(attributes.insert(#name.to_owned(), #as_field::encode(&self.#ident));),
         unknown: when(
             is_input,

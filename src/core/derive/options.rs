@@ -27,10 +27,7 @@ pub(crate) struct Options {
 impl Options {
     pub(crate) fn parse(attributes: &[Attribute]) -> syn::Result<Self> {
         let comment = markdown(attributes.iter().filter_map(doc_line));
-        let mut options = Self {
-            description: quote!(#comment),
-            ..Self::default()
-        };
+        let mut options = Self { description: quote!(#comment), ..Self::default() };
         for attribute in attributes.iter().filter(|one| one.path().is_ident("tf")) {
             attribute.parse_nested_meta(|option| {
                 if option.path.is_ident("description") {
@@ -71,10 +68,7 @@ impl Options {
 fn doc_line(attribute: &Attribute) -> Option<String> {
     match &attribute.meta {
         Meta::NameValue(pair) if pair.path.is_ident("doc") => match &pair.value {
-            Expr::Lit(ExprLit {
-                lit: Lit::Str(line),
-                ..
-            }) => Some(line.value()),
+            Expr::Lit(ExprLit { lit: Lit::Str(line), .. }) => Some(line.value()),
             _ => None,
         },
         _ => None,

@@ -1,7 +1,8 @@
 //! Name resolution without the C library, because a static binary has no name service modules.
 //!
-//! Only `/etc/hosts` and the name servers of `/etc/resolv.conf` are consulted. The resolver built into reqwest falls back
-//! to Google's name servers when that file is unusable, which would disclose internal names.
+//! Only `/etc/hosts` and the name servers of `/etc/resolv.conf` are consulted. The resolver built
+//! into reqwest falls back to Google's name servers when that file is unusable, which would
+//! disclose internal names.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -14,18 +15,15 @@ use hickory_resolver::{
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::sync::OnceCell;
 
-/// Reads `/etc/hosts` and `/etc/resolv.conf`. If the latter is unusable, only names in the former resolve.
+/// Reads `/etc/hosts` and `/etc/resolv.conf`. If the latter is unusable, only names in the former
+/// resolve.
 pub fn system_resolver() -> Result<TokioResolver, NetError> {
     resolver(read_system_conf().ok())
 }
 
 fn resolver(system: Option<(ResolverConfig, ResolverOpts)>) -> Result<TokioResolver, NetError> {
-    let no_servers = || {
-        (
-            ResolverConfig::from_parts(None, Vec::new(), Vec::new()),
-            ResolverOpts::default(),
-        )
-    };
+    let no_servers =
+        || (ResolverConfig::from_parts(None, Vec::new(), Vec::new()), ResolverOpts::default());
     let (config, mut options) = system.unwrap_or_else(no_servers);
     options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
@@ -49,10 +47,8 @@ impl Resolve for LazyResolver {
             let resolver = cell.get_or_try_init(|| async { system_resolver() }).await?;
             let found = resolver.lookup_ip(name.as_str()).await?;
             // reqwest replaces port 0 with the port of the URL.
-            let addresses: Vec<_> = found
-                .iter()
-                .map(|address| SocketAddr::new(address, 0))
-                .collect();
+            let addresses: Vec<_> =
+                found.iter().map(|address| SocketAddr::new(address, 0)).collect();
             let addresses: Addrs = Box::new(addresses.into_iter());
             Ok(addresses)
         })
@@ -72,15 +68,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_connects_to_the_port_of_the_url() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("a port");
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let port = listener.local_addr().expect("an address").port();
-        let client = client_builder()
-            .no_proxy()
-            .tls_certs_only([])
-            .build()
-            .expect("a client");
+        let client = client_builder().no_proxy().tls_certs_only([]).build().expect("a client");
         tokio::select! {
             accepted = listener.accept() => drop(accepted.expect("a connection")),
             answer = client.get(format!("http://localhost:{port}/")).send() => panic!("{answer:?}"),

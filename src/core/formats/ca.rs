@@ -19,13 +19,8 @@ pub enum Part {
 }
 
 impl Part {
-    pub const ALL: [Self; 5] = [
-        Self::Intermediate,
-        Self::RootKey,
-        Self::ProvisionerKey,
-        Self::Root,
-        Self::Previous,
-    ];
+    pub const ALL: [Self; 5] =
+        [Self::Intermediate, Self::RootKey, Self::ProvisionerKey, Self::Root, Self::Previous];
 
     /// Its key in the facts of a host. Private states store these, so they must never change.
     pub fn key(self) -> &'static str {
@@ -52,10 +47,7 @@ impl Part {
 
 /// `step-ca`, or `step-ca-<instance>` for a second one on the same host.
 pub fn stem(instance: Option<&Name>) -> String {
-    instance.map_or_else(
-        || "step-ca".to_owned(),
-        |instance| format!("step-ca-{instance}"),
-    )
+    instance.map_or_else(|| "step-ca".to_owned(), |instance| format!("step-ca-{instance}"))
 }
 
 /// The CA's directory under /etc.
@@ -106,9 +98,7 @@ fn yes() -> bool {
 impl Manifest {
     /// Returns `None` if the text is invalid or has an unknown format.
     pub fn parse(text: &str) -> Option<Self> {
-        serde_json::from_str::<Self>(text)
-            .ok()
-            .filter(|manifest| manifest.format == 1)
+        serde_json::from_str::<Self>(text).ok().filter(|manifest| manifest.format == 1)
     }
 
     pub fn to_json(&self) -> String {

@@ -1,5 +1,6 @@
-//! `certificate_domain`, which follows a generated name: `k8s.peer.etcd.internal.corp.example`. The labels `etcd.internal`
-//! stay, so a name that grants access is recognised without knowing the domain.
+//! `certificate_domain`, which follows a generated name: `k8s.peer.etcd.internal.corp.example`. The
+//! labels `etcd.internal` stay, so a name that grants access is recognised without knowing the
+//! domain.
 
 /// A generated name, below the domain if there is one.
 pub fn below(name: String, domain: Option<&str>) -> String {
@@ -17,9 +18,6 @@ pub fn strip(name: &str) -> &str {
         matches!(role, Some("peer" | "server" | "client" | "ca"))
             && name[start + LABELS.len()..].starts_with('.')
     };
-    let start = name
-        .match_indices(LABELS)
-        .map(|(start, _)| start)
-        .find(is_generated);
+    let start = name.match_indices(LABELS).map(|(start, _)| start).find(is_generated);
     start.map_or(name, |start| &name[..start + LABELS.len()])
 }

@@ -1,7 +1,8 @@
 //! Every request that is sent to etcd, and the oldest version that can apply it (ADR 32).
 //!
-//! A member proposes a request without regard to the versions of its peers, and a peer that does not know an entry of the
-//! raft log panics. Sources: `raft_internal.proto` and `v3_server.go` of etcd 3.4.23, 3.5.33 and 3.7.1.
+//! A member proposes a request without regard to the versions of its peers, and a peer that does
+//! not know an entry of the raft log panics. Sources: `raft_internal.proto` and `v3_server.go` of
+//! etcd 3.4.23, 3.5.33 and 3.7.1.
 
 use std::fmt;
 
@@ -19,17 +20,16 @@ impl Minor {
         minor.parse().ok().map(Self)
     }
 
-    /// The version of the oldest member. `None` until a leader has reached all members of a new cluster, which then
-    /// reports no cluster version, or 3.0 (`monitorVersions`).
+    /// The version of the oldest member. `None` until a leader has reached all members of a new
+    /// cluster, which then reports no cluster version, or 3.0 (`monitorVersions`).
     pub fn of_cluster(cluster_version: &str) -> Option<Self> {
         Self::parse(cluster_version).filter(|minor| minor.0 > 0)
     }
 
-    /// Whether members of this version apply all requests about users and roles as later versions do.
+    /// Whether members of this version apply all requests about users and roles as later versions
+    /// do.
     pub fn applies_auth_requests(self) -> bool {
-        let mut requests = REQUESTS
-            .iter()
-            .filter(|(name, _)| name.starts_with("Auth/"));
+        let mut requests = REQUESTS.iter().filter(|(name, _)| name.starts_with("Auth/"));
         requests.all(|(name, _)| check(name, self).is_ok())
     }
 }
@@ -109,10 +109,9 @@ pub enum Unsafe {
 pub fn check(request: &str, oldest: Minor) -> Result<(), Unsafe> {
     match REQUESTS.iter().find(|(name, _)| *name == request) {
         None => Err(Unsafe::Unlisted),
-        Some(&(_, Raft(needed))) if Minor(needed) > oldest => Err(Unsafe::TooNew {
-            needed: Minor(needed),
-            oldest,
-        }),
+        Some(&(_, Raft(needed))) if Minor(needed) > oldest => {
+            Err(Unsafe::TooNew { needed: Minor(needed), oldest })
+        }
         Some(_) => Ok(()),
     }
 }
@@ -125,10 +124,7 @@ mod tests {
     fn refuses_only_what_the_oldest_member_cannot_apply() {
         let refused = |minor| {
             let names = REQUESTS.iter().map(|(name, _)| *name);
-            names
-                .filter(|name| check(name, Minor(minor)).is_err())
-                .collect::<Vec<_>>()
-                .join(" ")
+            names.filter(|name| check(name, Minor(minor)).is_err()).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(
             refused(4),

@@ -1,12 +1,10 @@
 //! Names and file formats that the planner and the helper share.
 //!
-//! The helper depends on this crate and not on the planner, so a change to the planner does not rebuild it. Like the
-//! planner, this crate must never do I/O, read a clock, draw randomness, log, or be async.
+//! The helper depends on this crate and not on the planner, so a change to the planner does not
+//! rebuild it. Like the planner, this crate must never do I/O, read a clock, draw randomness, log,
+//! or be async.
 
-#![expect(
-    missing_docs,
-    reason = "items whose name says everything have no doc comment"
-)]
+#![expect(missing_docs, reason = "items whose name says everything have no doc comment")]
 
 pub mod backup;
 pub mod ca;

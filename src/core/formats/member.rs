@@ -17,10 +17,7 @@ pub fn owner(cluster: &Name) -> String {
 pub fn parse(text: &str) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     let mut block = String::new();
-    for line in text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'))
-    {
+    for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
         let Some((name, value)) = line.split_once(':') else {
             continue;
         };
@@ -36,21 +33,12 @@ pub fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
-/// A member's data directory. While another tool runs the member, only the cluster's manifest in the ledger names it.
+/// A member's data directory. While another tool runs the member, only the cluster's manifest in
+/// the ledger names it.
 pub fn data_directory(manifest: &str, configuration: &str) -> Option<String> {
     let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
-    let configured = || {
-        Some(
-            parse(configuration)
-                .get("data-dir")?
-                .trim_matches('"')
-                .to_owned(),
-        )
-    };
-    manifest["origin"]["data"]
-        .as_str()
-        .map(str::to_owned)
-        .or_else(configured)
+    let configured = || Some(parse(configuration).get("data-dir")?.trim_matches('"').to_owned());
+    manifest["origin"]["data"].as_str().map(str::to_owned).or_else(configured)
 }
 
 /// The end of the path of a member's token key, which is beside its client key.
@@ -62,7 +50,8 @@ pub fn token_key_beside(client_key: &str) -> Option<String> {
     Some(format!("{stem}{TOKEN_KEY_SUFFIX}"))
 }
 
-/// Whether a configuration file admits clients without a certificate. With either option, etcd requires one.
+/// Whether a configuration file admits clients without a certificate. With either option, etcd
+/// requires one.
 pub fn is_password_only(configuration: &str) -> bool {
     let options = parse(configuration);
     let option = |name| options.get(&format!("client-transport-security.{name}"));
@@ -123,7 +112,8 @@ pub fn placed(configuration: &str) -> Option<Placed> {
     })
 }
 
-/// Whether this etcd may be ended abruptly. The first releases of 3.5 can lose an applied entry if they crash under load.
+/// Whether this etcd may be ended abruptly. The first releases of 3.5 can lose an applied entry if
+/// they crash under load.
 pub fn survives_a_crash(version: &str) -> bool {
     !["3.5.0", "3.5.1", "3.5.2"].contains(&version)
 }

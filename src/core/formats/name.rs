@@ -30,13 +30,8 @@ fn is_lowercase_alphanumeric(byte: u8) -> bool {
 impl Name {
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let bytes = text.as_bytes();
-        let inner = bytes
-            .iter()
-            .all(|byte| is_lowercase_alphanumeric(*byte) || *byte == b'-');
-        let ends = bytes
-            .first()
-            .copied()
-            .is_some_and(is_lowercase_alphanumeric)
+        let inner = bytes.iter().all(|byte| is_lowercase_alphanumeric(*byte) || *byte == b'-');
+        let ends = bytes.first().copied().is_some_and(is_lowercase_alphanumeric)
             && bytes.last().copied().is_some_and(is_lowercase_alphanumeric);
         if inner && ends && bytes.len() <= 40 {
             Ok(Self(text.to_owned()))
@@ -58,20 +53,14 @@ impl NodeKey {
         if (1..=16).contains(&text.len()) && text.bytes().all(is_lowercase_alphanumeric) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(InvalidName {
-                text: text.to_owned(),
-                rule: "1 to 16 lowercase letters and digits",
-            })
+            Err(InvalidName { text: text.to_owned(), rule: "1 to 16 lowercase letters and digits" })
         }
     }
 
     /// Suggests a valid key for an invalid one, such as `1` for `etcd-1`.
     pub fn near(text: &str) -> Option<Self> {
         let letters = text.to_lowercase();
-        let letters: String = letters
-            .chars()
-            .filter(char::is_ascii_alphanumeric)
-            .collect();
+        let letters: String = letters.chars().filter(char::is_ascii_alphanumeric).collect();
         let short = letters.strip_prefix("etcd").filter(|rest| !rest.is_empty());
         Self::parse(short.unwrap_or(&letters)).ok()
     }

@@ -1,6 +1,8 @@
-//! The server certificates of adopted members, which no root on their hosts needs to have signed (ADR 17).
+//! The server certificates of adopted members, which no root on their hosts needs to have signed
+//! (ADR 17).
 //!
-//! They are comments in the bundle of roots, so every caller that has the bundle has them, and etcd does not trust them.
+//! They are comments in the bundle of roots, so every caller that has the bundle has them, and etcd
+//! does not trust them.
 
 use std::fmt;
 
@@ -32,10 +34,6 @@ impl fmt::Display for Pin {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Fingerprint(value) | Self::File(value)) = self;
         // A host supplied the value, and a line break in it could add a root.
-        writeln!(
-            formatter,
-            "{PREFIX}{}",
-            value.replace(char::is_control, " ")
-        )
+        writeln!(formatter, "{PREFIX}{}", value.replace(char::is_control, " "))
     }
 }

@@ -31,11 +31,7 @@ fn text_is_the_same_in_every_encoding_and_line_ending() {
     check(500, generate, |(lines, mark, ending)| {
         let saved = format!("{mark}{}", lines.join(ending));
         let utf16 = |unit: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(unit).collect();
-        for bytes in [
-            saved.as_bytes().to_vec(),
-            utf16(u16::to_le_bytes),
-            utf16(u16::to_be_bytes),
-        ] {
+        for bytes in [saved.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
             assert_eq!(text::decode(bytes), lines.join("\n"));
         }
     });
@@ -43,11 +39,8 @@ fn text_is_the_same_in_every_encoding_and_line_ending() {
 
 #[test]
 fn any_bytes_decode_to_text_without_crlf_or_byte_order_mark() {
-    let samples: [&[u8]; 3] = [
-        b"\xef\xbb\xbfa \xc3\xbc\r\nb\r\n",
-        b"\xff\xfea\0\x3d\xd8\0\xde\r\0\n\0",
-        b"\0a\0\r\0b",
-    ];
+    let samples: [&[u8]; 3] =
+        [b"\xef\xbb\xbfa \xc3\xbc\r\nb\r\n", b"\xff\xfea\0\x3d\xd8\0\xde\r\0\n\0", b"\0a\0\r\0b"];
     let generate = |random: &mut Generator| {
         let sample = random.pick(&samples);
         random.mutate_bytes(sample)
@@ -182,10 +175,7 @@ fn an_accepted_manifest_round_trips() {
             return false;
         };
         let written = serde_json::to_string(&manifest).expect("JSON");
-        assert_eq!(
-            serde_json::from_str::<Manifest>(&written).ok(),
-            Some(manifest)
-        );
+        assert_eq!(serde_json::from_str::<Manifest>(&written).ok(), Some(manifest));
         true
     });
 }
@@ -203,9 +193,11 @@ fn revocation_lists_round_trip_with_either_line_ending() {
 
 #[test]
 fn a_member_configuration_yields_only_its_own_cluster() {
-    let sample = "# A comment: ignored\nname: \"etcd-k8s-1\"\nlisten-client-urls: \"https://10.0.1.10:2379\"\n\
-        client-transport-security:\n  cert-file: /a/server.crt\n  client-cert-auth: false\n\
-        peer-transport-security:\n  trusted-ca-file: /a/ca.crt\n  allowed-hostname: [k8s.peer.etcd.internal]\n";
+    let sample = "# A comment: ignored\nname: \"etcd-k8s-1\"\n\
+                  listen-client-urls: \"https://10.0.1.10:2379\"\n\
+                  client-transport-security:\n  cert-file: /a/server.crt\n  client-cert-auth: \
+                  false\npeer-transport-security:\n  trusted-ca-file: /a/ca.crt\n  \
+                  allowed-hostname: [k8s.peer.etcd.internal]\n";
     check_mutations(1000, &[sample], |text| {
         let Some(placed) = member::placed(text) else {
             return false;

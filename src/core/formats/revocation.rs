@@ -5,8 +5,9 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 use crate::name::Name;
 
-/// The block and the key of etcd's configuration file that name the CRL. `client-transport-security`
-/// has no such key, but `embed.Config` decodes this untagged field from YAML as well.
+/// The block and the key of etcd's configuration file that name the CRL.
+/// `client-transport-security` has no such key, but `embed.Config` decodes this untagged field from
+/// YAML as well.
 pub const OPTION: (&str, &str) = ("ClientTLSInfo", "CRLFile");
 
 /// The end of the list's path.

@@ -41,17 +41,14 @@ impl fmt::Display for Role {
 /// created have no scope.
 const ROLES: &str = ".etcd.internal";
 
-/// etcd's administrator. While authentication is enabled, etcd guarantees that this user exists and has the role of the
-/// same name. Only the client certificates of members may have it as their common name.
+/// etcd's administrator. While authentication is enabled, etcd guarantees that this user exists and
+/// has the role of the same name. Only the client certificates of members may have it as their
+/// common name.
 pub const ROOT_USER: &str = "root";
 
 /// Whether a name is below `etcd.internal`, where names grant access.
 pub fn is_reserved(name: &str) -> bool {
-    format!(
-        ".{}",
-        domain::strip(name.to_ascii_lowercase().trim_end_matches('.'))
-    )
-    .ends_with(ROLES)
+    format!(".{}", domain::strip(name.to_ascii_lowercase().trim_end_matches('.'))).ends_with(ROLES)
 }
 
 /// Whether `cluster` may have `name` in its certificates. Role names grant access, so a cluster may
@@ -71,9 +68,7 @@ pub fn may_have(cluster: &str, name: &str) -> bool {
         return false;
     };
     let is_role = !role.is_empty()
-        && role
-            .chars()
-            .all(|character| character.is_ascii_lowercase() || character == '-');
+        && role.chars().all(|character| character.is_ascii_lowercase() || character == '-');
     let owner = match owner.split_once('.') {
         Some((scope, owner)) if is_scope(scope) => owner,
         _ => owner,

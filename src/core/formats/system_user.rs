@@ -24,4 +24,5 @@ pub fn shortened(name: String) -> String {
 }
 
 /// Explains why services must not run as root.
-pub const ROOT_RISK: &str = "A compromised service would control the whole host. Omit `user`, or set it to a dedicated user.";
+pub const ROOT_RISK: &str = "A compromised service would control the whole host. Omit `user`, or \
+                             set it to a dedicated user.";

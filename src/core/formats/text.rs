@@ -1,11 +1,14 @@
-//! Text files as editors and shells save them. Every file that a user gives to the provider is decoded here.
+//! Text files as editors and shells save them. Every file that a user gives to the provider is
+//! decoded here.
 //!
-//! Notepad writes a byte order mark and CRLF, a redirection in Windows PowerShell writes UTF-16, and old files have
-//! Latin-1 in their comments. OpenSSH, OpenSSL and `sha256sum` read bytes, so such a comment does not disturb them.
+//! Notepad writes a byte order mark and CRLF, a redirection in Windows PowerShell writes UTF-16,
+//! and old files have Latin-1 in their comments. OpenSSH, OpenSSL and `sha256sum` read bytes, so
+//! such a comment does not disturb them.
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// The text of a file, as [`normalize`] returns it. Bytes that are not valid in its encoding become U+FFFD.
+/// The text of a file, as [`normalize`] returns it. Bytes that are not valid in its encoding become
+/// U+FFFD.
 ///
 /// Plain UTF-8 keeps its buffer, so a caller that wipes a secret leaves no copy of it.
 pub fn decode(bytes: Vec<u8>) -> String {
@@ -16,30 +19,21 @@ pub fn decode(bytes: Vec<u8>) -> String {
         _ => String::from_utf8(bytes)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
     };
-    if text.contains([BYTE_ORDER_MARK, '\r']) {
-        normalize(&text)
-    } else {
-        text
-    }
+    if text.contains([BYTE_ORDER_MARK, '\r']) { normalize(&text) } else { text }
 }
 
 fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
     let (pairs, _) = bytes.as_chunks::<2>();
     let characters = char::decode_utf16(pairs.iter().copied().map(unit));
-    characters
-        .map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER))
-        .collect()
+    characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
 }
 
-/// Text with LF line endings and without byte order marks, which Terraform's `file()` keeps. Concatenated files have one
-/// at the start of a later line.
+/// Text with LF line endings and without byte order marks, which Terraform's `file()` keeps.
+/// Concatenated files have one at the start of a later line.
 pub fn normalize(text: &str) -> String {
     let separator = if text.contains('\n') { '\n' } else { '\r' };
     let lines = text.split(separator);
-    let lines = lines.map(|line| {
-        line.trim_start_matches(BYTE_ORDER_MARK)
-            .trim_end_matches('\r')
-    });
+    let lines = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches('\r'));
     lines.collect::<Vec<_>>().join("\n")
 }
 
@@ -63,11 +57,9 @@ mod tests {
         let text = "a \u{fc}\nb\n";
         for saved in [text, "\u{feff}a \u{fc}\r\n\u{feff}b\r\n", "a \u{fc}\rb\r"] {
             let utf16 = |bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect();
-            for bytes in [
-                saved.as_bytes().to_vec(),
-                utf16(u16::to_le_bytes),
-                utf16(u16::to_be_bytes),
-            ] {
+            for bytes in
+                [saved.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
+            {
                 assert_eq!(decode(bytes), text, "{saved:?}");
             }
         }

@@ -11,7 +11,8 @@ use crate::{
     session::Session,
 };
 
-/// Opens streams to helpers instead of SSH, so that the whole provider can run against simulated hosts.
+/// Opens streams to helpers instead of SSH, so that the whole provider can run against simulated
+/// hosts.
 pub trait Dial: Send + Sync {
     /// A stream to the helper on a host.
     fn dial(&self, target: &Target) -> Result<Wire, Error>;
@@ -26,8 +27,8 @@ pub struct Wire {
     pub is_up: watch::Receiver<bool>,
 }
 
-/// The transport of a connection. A trait object to reduce compile time: the compiler analyzes everything that a
-/// future holds again in each function, and the SSH types are large.
+/// The transport of a connection. A trait object to reduce compile time: the compiler analyzes
+/// everything that a future holds again in each function, and the SSH types are large.
 pub(crate) trait Carrier: Send + Sync {
     /// Whether it is not known to be closed.
     fn is_open(&self) -> bool;
@@ -69,9 +70,7 @@ impl Carrier for Ssh {
         Box::pin(async {
             let session = &self.session.handle;
             // Best effort: this fails on a dead connection.
-            let _ = session
-                .disconnect(russh::Disconnect::ByApplication, "", "")
-                .await;
+            let _ = session.disconnect(russh::Disconnect::ByApplication, "", "").await;
         })
     }
 }

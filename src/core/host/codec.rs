@@ -1,8 +1,9 @@
 //! Decodes the helpers' responses, and sanitizes every string in them.
 //!
-//! A host is untrusted, and any of its users can name a process or a file. So every response passes through here
-//! before it reaches the rest of the provider. Fields that are compared or parsed but never displayed, such as
-//! certificates, are listed in the test `generated`, which writes `gen/texts.rs`.
+//! A host is untrusted, and any of its users can name a process or a file. So every response passes
+//! through here before it reaches the rest of the provider. Fields that are compared or parsed but
+//! never displayed, such as certificates, are listed in the test `generated`, which writes
+//! `gen/texts.rs`.
 
 use std::{collections::HashMap, hash::BuildHasher, marker::PhantomData};
 
@@ -66,10 +67,7 @@ macro_rules! plain {
 plain!(bool, u8, i32, u32, i64, u64, Bytes);
 
 /// Lists the fields of each response message.
-#[allow(
-    clippy::match_same_arms,
-    reason = "generated for whatever messages there are"
-)]
+#[allow(clippy::match_same_arms, reason = "generated for whatever messages there are")]
 mod texts {
     use super::Sent;
     use crate::proto;
@@ -153,26 +151,18 @@ mod tests {
                 exposed: vec![evil.clone()],
                 ..CaFact::default()
             }],
-            ports: vec![PortFact {
-                process: evil.clone(),
-                ..PortFact::default()
-            }],
+            ports: vec![PortFact { process: evil.clone(), ..PortFact::default() }],
             ..ObserveResponse::default()
         };
         answer.make_printable();
         let host = answer.host.expect("a host");
-        assert_eq!(
-            host.loopback_names,
-            HashMap::from([(shown.to_owned(), shown.to_owned())])
-        );
+        assert_eq!(host.loopback_names, HashMap::from([(shown.to_owned(), shown.to_owned())]));
         assert_eq!(answer.files[0].path, shown);
         assert_eq!(answer.files[0].content.as_ref(), Some(&pem));
         assert_eq!(answer.cas[0].root_pem, pem);
         assert_eq!(answer.cas[0].exposed, [shown]);
         assert_eq!(answer.ports[0].process, shown);
-        let mut event = BuildImageEvent {
-            event: Some(Event::Line(evil)),
-        };
+        let mut event = BuildImageEvent { event: Some(Event::Line(evil)) };
         event.make_printable();
         assert_eq!(event.event, Some(Event::Line(shown.to_owned())));
     }

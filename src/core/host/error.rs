@@ -13,7 +13,8 @@ use crate::{
 /// The activity of a timeout during authentication, which has a hint of its own.
 pub(crate) const LOGGING_IN: &str = "logging in";
 
-/// Why the helper on a host cannot be reached. Cheap to clone, because every waiting caller receives it.
+/// Why the helper on a host cannot be reached. Cheap to clone, because every waiting caller
+/// receives it.
 ///
 /// `Display` is a fragment without its source; [`Error::hint`] is the next step.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -63,7 +64,10 @@ pub enum Error {
     #[error(transparent)]
     HostKey(#[from] Arc<HostKeyError>),
     /// Authentication failed.
-    #[error("authentication as {user} on {host} failed; tried: {}", if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") })]
+    #[error(
+        "authentication as {user} on {host} failed; tried: {}",
+        if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") }
+    )]
     Login {
         host: String,
         user: String,
@@ -167,7 +171,8 @@ pub enum HostKeyError {
     },
     /// Known hosts list another key of the same type.
     #[error(
-        "the host key of {host} has changed: it presents {kind} {fingerprint}, but {known} is expected ({place})"
+        "the host key of {host} has changed: it presents {kind} {fingerprint}, but {known} is \
+         expected ({place})"
     )]
     Changed {
         /// As in known hosts.
@@ -185,7 +190,8 @@ pub enum HostKeyError {
     },
     /// It is not the key that is pinned.
     #[error(
-        "the host key of {host} does not match host_key: it presents {kind} {fingerprint}, but {pinned} is configured"
+        "the host key of {host} does not match host_key: it presents {kind} {fingerprint}, but \
+         {pinned} is configured"
     )]
     NotPinned {
         /// As in known hosts.
@@ -201,7 +207,8 @@ pub enum HostKeyError {
     },
     /// It is not the key that was pinned on first use.
     #[error(
-        "the host key of {host} has changed since it was pinned: it presents {kind} {fingerprint}, but the state has {pinned}"
+        "the host key of {host} has changed since it was pinned: it presents {kind} \
+         {fingerprint}, but the state has {pinned}"
     )]
     ChangedSinceFirstUse {
         /// As in known hosts.
@@ -235,8 +242,8 @@ pub enum HostKeyError {
 }
 
 impl HostKeyError {
-    /// Whether another key is expected, as opposed to none. A host presents a key of a known type if it has
-    /// one, so a key of a new type also counts as a change.
+    /// Whether another key is expected, as opposed to none. A host presents a key of a known type
+    /// if it has one, so a key of a new type also counts as a change.
     pub fn is_change(&self) -> bool {
         match self {
             Self::Unknown { others, .. } => !others.is_empty(),
@@ -251,14 +258,7 @@ impl HostKeyError {
 
     /// How to verify an unknown key and make it known. `None` for any other error.
     fn trust_hint(&self) -> Option<String> {
-        let Self::Unknown {
-            host,
-            line,
-            sources,
-            others,
-            ..
-        } = self
-        else {
+        let Self::Unknown { host, line, sources, others, .. } = self else {
             return None;
         };
         let place = match sources.first() {
@@ -272,7 +272,9 @@ impl HostKeyError {
             format!(" Keys of other types are known ({}).", others.join("; "))
         };
         Some(format!(
-            "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}",
+            "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` \
+             prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not \
+             verify the key). If they match, add this line to {place}: {line}{others}",
             key_file(line),
         ))
     }
@@ -281,35 +283,43 @@ impl HostKeyError {
     pub fn hint(&self) -> String {
         match self {
             Self::Unknown { .. } => format!(
-                "{}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block. That setting applies only to the nodes of a resource that stores their keys, so the hosts of a CA are pinned by its etcd_step_ca",
+                "{}\nFor machines that this configuration creates, set host_key on the node, or \
+                 trust_on_first_use = true in the ssh block. That setting applies only to the \
+                 nodes of a resource that stores their keys, so the hosts of a CA are pinned by \
+                 its etcd_step_ca",
                 self.trust_hint().unwrap_or_default(),
             ),
             Self::Changed { place, line, .. } => format!(
-                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was reinstalled: replace {place} with: {line}\nIf it prints a different one, another machine answers at this address: do not change known hosts or apply until you know why",
+                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If \
+                 it prints this fingerprint, the host was reinstalled: replace {place} with: \
+                 {line}\nIf it prints a different one, another machine answers at this address: \
+                 do not change known hosts or apply until you know why",
                 key_file(line),
             ),
             Self::NotPinned { key, .. } => format!(
-                "verify the fingerprint on the host's console. If it matches, set host_key = \"{key}\""
+                "verify the fingerprint on the host's console. If it matches, set host_key = \
+                 \"{key}\""
             ),
             Self::ChangedSinceFirstUse { .. } => {
-                "if the machine was replaced, set `machine` on its node to a new value, which pins the new key. If only its key was rotated, verify the fingerprint on the console and set `host_key`. Otherwise another machine answers at this address: do not apply until you know why".to_owned()
+                "if the machine was replaced, set `machine` on its node to a new value, which pins \
+                 the new key. If only its key was rotated, verify the fingerprint on the console \
+                 and set `host_key`. Otherwise another machine answers at this address: do not \
+                 apply until you know why"
+                    .to_owned()
             }
-            Self::Revoked { place, .. } => format!(
-                "generate a new host key; {place} revokes this one"
-            ),
-            Self::Certificate { host, .. } => format!(
-                "issue a valid host certificate for {host}, or pin its key with host_key"
-            ),
+            Self::Revoked { place, .. } => {
+                format!("generate a new host key; {place} revokes this one")
+            }
+            Self::Certificate { host, .. } => {
+                format!("issue a valid host certificate for {host}, or pin its key with host_key")
+            }
         }
     }
 }
 
 /// The part of `/etc/ssh/ssh_host_*_key` that belongs to a key's line.
 fn key_file(line: &str) -> &'static str {
-    match line
-        .split(' ')
-        .find(|word| word.starts_with("ssh-") || word.starts_with("ecdsa-"))
-    {
+    match line.split(' ').find(|word| word.starts_with("ssh-") || word.starts_with("ecdsa-")) {
         Some("ssh-rsa") => "rsa",
         Some(kind) if kind.starts_with("ecdsa-") => "ecdsa",
         _ => "ed25519",
@@ -334,9 +344,7 @@ impl Error {
                     | russh::Error::ConnectionTimeout
                     | russh::Error::KeepaliveTimeout
             ),
-            Self::Proxy {
-                is_misconfigured, ..
-            } => !is_misconfigured,
+            Self::Proxy { is_misconfigured, .. } => !is_misconfigured,
             Self::Bastion { source, .. } => source.is_transient(),
             Self::Start { refusal, .. } => refusal.is_transient(),
             Self::Stopped { .. }
@@ -348,7 +356,8 @@ impl Error {
         }
     }
 
-    /// Whether the host was unreachable, which is a fact about it. A rejected login is a configuration error instead.
+    /// Whether the host was unreachable, which is a fact about it. A rejected login is a
+    /// configuration error instead.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Resolve { .. }
@@ -358,23 +367,17 @@ impl Error {
             | Self::Handshake { .. }
             | Self::Forward { .. }
             | Self::Cut { .. } => true,
-            Self::Proxy {
-                is_misconfigured, ..
-            } => !is_misconfigured,
+            Self::Proxy { is_misconfigured, .. } => !is_misconfigured,
             Self::Bastion { source, .. } => source.is_unreachable(),
             _ => false,
         }
     }
 
-    /// Whether a machine that is still booting fails like this: it is unreachable, or its users, their keys and their
-    /// sudo rules are not in place yet.
+    /// Whether a machine that is still booting fails like this: it is unreachable, or its users,
+    /// their keys and their sudo rules are not in place yet.
     pub fn may_be_booting(&self) -> bool {
         match self {
-            Self::Login {
-                was_rejected,
-                is_cut,
-                ..
-            } => *was_rejected || *is_cut,
+            Self::Login { was_rejected, is_cut, .. } => *was_rejected || *is_cut,
             Self::Start { refusal, .. } => matches!(
                 refusal,
                 Refusal::Booting | Refusal::SudoNotAllowed | Refusal::Killed | Refusal::Silent
@@ -418,32 +421,46 @@ impl Error {
         match self {
             Self::Stopped { .. } => "run apply again; it continues where it stopped.".to_owned(),
             Self::Resolve { host, .. } => format!(
-                "use an IP address, or check that /etc/hosts or a name server in /etc/resolv.conf resolves {host}. Other name services, such as mDNS and LDAP, are not queried."
+                "use an IP address, or check that /etc/hosts or a name server in /etc/resolv.conf \
+                 resolves {host}. Other name services, such as mDNS and LDAP, are not queried."
             ),
             Self::Refused { port, .. } => {
                 format!("check that sshd is running and listens on port {port}.")
             }
             Self::Timeout { doing, .. } if *doing == LOGGING_IN => {
-                "check whether the SSH agent is waiting for a confirmation, or the host is overloaded.".to_owned()
+                "check whether the SSH agent is waiting for a confirmation, or the host is \
+                 overloaded."
+                    .to_owned()
             }
-            Self::Timeout { .. } | Self::Connect { .. } => {
-                "check that the host is running, that the address and port are correct, and that no firewall drops the packets.".to_owned()
-            }
+            Self::Timeout { .. } | Self::Connect { .. } => "check that the host is running, that \
+                                                            the address and port are correct, and \
+                                                            that no firewall drops the packets."
+                .to_owned(),
             Self::Handshake { source, .. } => match **source {
                 russh::Error::NoCommonAlgo { .. } => {
-                    "the SSH server offers no supported algorithm; update it, or enable curve25519-sha256 and aes256-gcm@openssh.com.".to_owned()
+                    "the SSH server offers no supported algorithm; update it, or enable \
+                     curve25519-sha256 and aes256-gcm@openssh.com."
+                        .to_owned()
                 }
                 _ => "check that an SSH server listens on this port, and read its log.".to_owned(),
             },
             Self::KnownHosts(error) => {
-                format!("make sure that {} is a readable file, or set known_hosts_file to another file.", error.path.display())
+                format!(
+                    "make sure that {} is a readable file, or set known_hosts_file to another \
+                     file.",
+                    error.path.display()
+                )
             }
             Self::HostKey(error) => error.hint(),
             Self::Login { tried, .. } if tried.is_empty() => {
-                "set private_key_file, or add a key to an SSH agent. No usable agent was found, and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh.".to_owned()
+                "set private_key_file, or add a key to an SSH agent. No usable agent was found, \
+                 and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh."
+                    .to_owned()
             }
             Self::Login { is_cut: false, was_rejected: false, .. } => {
-                "no credential reached the server. Fix the problem with the key or agent named above, or set private_key_file to another key.".to_owned()
+                "no credential reached the server. Fix the problem with the key or agent named \
+                 above, or set private_key_file to another key."
+                    .to_owned()
             }
             Self::Login { host, user, accepted, is_cut, .. } => {
                 let accepted = if accepted.is_empty() {
@@ -452,29 +469,43 @@ impl Error {
                     format!(" The server offers these methods: {}.", accepted.join(", "))
                 };
                 let cut = if *is_cut {
-                    " The server disconnected early. If the agent holds more keys than MaxAuthTries allows, select one by setting private_key_file to its public key."
+                    " The server disconnected early. If the agent holds more keys than \
+                     MaxAuthTries allows, select one by setting private_key_file to its public key."
                 } else {
                     ""
                 };
                 format!(
-                    "add the public key to ~{user}/.ssh/authorized_keys on {host}, or configure a key that is authorized there.{accepted}{cut} If this configuration creates the machine, set `machine` on its node, so that the apply waits for the login."
+                    "add the public key to ~{user}/.ssh/authorized_keys on {host}, or configure a \
+                     key that is authorized there.{accepted}{cut} If this configuration creates \
+                     the machine, set `machine` on its node, so that the apply waits for the \
+                     login."
                 )
             }
-            Self::Proxy { .. } => {
-                "run the proxy command by hand; it must connect its standard input and output to the SSH server without prompting. If it is slow to start, raise connect_timeout.".to_owned()
-            }
+            Self::Proxy { .. } => "run the proxy command by hand; it must connect its standard \
+                                   input and output to the SSH server without prompting. If it is \
+                                   slow to start, raise connect_timeout."
+                .to_owned(),
             Self::Bastion { source, .. } => source.hint(),
             Self::Forward { bastion, host, port, .. } => format!(
-                "check that {bastion} can reach {host} port {port} and that its sshd allows TCP forwarding (AllowTcpForwarding)."
+                "check that {bastion} can reach {host} port {port} and that its sshd allows TCP \
+                 forwarding (AllowTcpForwarding)."
             ),
-            Self::Cut { .. } => "try again. If it fails at the same point, check the sshd log on the host.".to_owned(),
+            Self::Cut { .. } => "try again. If it fails at the same point, check the sshd log on \
+                                 the host."
+                .to_owned(),
             Self::Start { host, user, refusal, output } => refusal.hint(host, user, output),
             Self::NoHelper { available, .. } if available.is_empty() => {
-                "build the provider with `cargo install`, or set ETCD_NODE_PATH to a static etcd-node binary.".to_owned()
+                "build the provider with `cargo install`, or set ETCD_NODE_PATH to a static \
+                 etcd-node binary."
+                    .to_owned()
             }
             Self::NoHelper { available, .. } => {
                 let available: Vec<_> = available.iter().map(ToString::to_string).collect();
-                format!("this build has helpers for {}; rebuild it with ETCD_NODE_ARCHITECTURES=amd64,arm64.", available.join(", "))
+                format!(
+                    "this build has helpers for {}; rebuild it with \
+                     ETCD_NODE_ARCHITECTURES=amd64,arm64.",
+                    available.join(", ")
+                )
             }
         }
     }

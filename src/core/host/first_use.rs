@@ -21,7 +21,8 @@ struct State {
 }
 
 impl FirstUse {
-    /// Requires the host to present `key` from now on. It is a mismatch if an earlier login has learned another key.
+    /// Requires the host to present `key` from now on. It is a mismatch if an earlier login has
+    /// learned another key.
     pub fn pin(&self, key: HostKey) {
         let learned = {
             let mut state = self.state();
@@ -68,7 +69,8 @@ impl FirstUse {
         mismatch.map_or(Ok(()), |error| Err(Arc::new(error)))
     }
 
-    /// Pins the key of a host that accepted the login, unless a concurrent login has pinned another one.
+    /// Pins the key of a host that accepted the login, unless a concurrent login has pinned another
+    /// one.
     pub(crate) fn learn(
         &self,
         host: &str,

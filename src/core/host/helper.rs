@@ -34,9 +34,7 @@ impl Architecture {
 
     /// Parses the output of `uname -m`.
     pub fn from_machine(machine: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|architecture| architecture.machine() == machine)
+        Self::ALL.into_iter().find(|architecture| architecture.machine() == machine)
     }
 
     /// Reads an ELF header (`e_machine`, elf(5)). Both architectures are little-endian and 64-bit.
@@ -91,23 +89,17 @@ enum Content {
 }
 
 impl Helper {
-    /// A helper that is embedded in the provider. `gzip` is the compressed binary, and `sha256` the hex digest of the
-    /// uncompressed one.
+    /// A helper that is embedded in the provider. `gzip` is the compressed binary, and `sha256` the
+    /// hex digest of the uncompressed one.
     pub fn embedded(architecture: Architecture, gzip: &'static [u8], sha256: &str) -> Self {
         let content = Content::Compressed(Bytes::from_static(gzip));
-        Self {
-            architecture,
-            sha256: sha256.to_owned(),
-            content,
-        }
+        Self { architecture, sha256: sha256.to_owned(), content }
     }
 
     /// Reads a helper from a file, as a development build does.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let binary = std::fs::read(path).map_err(|source| Error::Read {
-            path: path.to_owned(),
-            source: Arc::new(source),
-        })?;
+        let binary = std::fs::read(path)
+            .map_err(|source| Error::Read { path: path.to_owned(), source: Arc::new(source) })?;
         let architecture = Architecture::from_elf(&binary)
             .ok_or_else(|| Error::NotAnExecutable(path.to_owned()))?;
         Ok(Self::binary(architecture, binary))
@@ -115,11 +107,7 @@ impl Helper {
 
     fn binary(architecture: Architecture, binary: Vec<u8>) -> Self {
         let sha256 = hex::encode(digest::digest(&digest::SHA256, &binary));
-        Self {
-            architecture,
-            sha256,
-            content: Content::Binary(binary.into(), Arc::default()),
-        }
+        Self { architecture, sha256, content: Content::Binary(binary.into(), Arc::default()) }
     }
 
     /// SHA-256 of the binary, hex.
@@ -127,7 +115,8 @@ impl Helper {
         &self.sha256
     }
 
-    /// The size of the uncompressed binary, from the last four bytes of the gzip stream (RFC 1952, 2.3.1).
+    /// The size of the uncompressed binary, from the last four bytes of the gzip stream (RFC 1952,
+    /// 2.3.1).
     pub(crate) fn size_bytes(&self) -> u32 {
         let trailer = self.gzip().last_chunk().copied();
         trailer.map_or(0, u32::from_le_bytes)
@@ -140,13 +129,8 @@ impl Helper {
             Content::Binary(binary, compressed) => compressed
                 .get_or_init(|| {
                     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-                    encoder
-                        .write_all(binary)
-                        .expect("writing to memory cannot fail");
-                    encoder
-                        .finish()
-                        .expect("writing to memory cannot fail")
-                        .into()
+                    encoder.write_all(binary).expect("writing to memory cannot fail");
+                    encoder.finish().expect("writing to memory cannot fail").into()
                 })
                 .clone(),
         }
@@ -173,19 +157,14 @@ impl HelperSource {
 
     /// The helper for an architecture.
     pub fn get(&self, architecture: Architecture) -> Option<&Helper> {
-        self.helpers
-            .iter()
-            .find(|helper| helper.architecture == architecture)
+        self.helpers.iter().find(|helper| helper.architecture == architecture)
     }
 
     #[cfg(test)]
     pub(crate) fn script_for_this_machine(script: &str) -> Self {
         let architecture = Architecture::from_machine(std::env::consts::ARCH)
             .expect("the tests run on a known architecture");
-        Self::new(vec![Helper::binary(
-            architecture,
-            script.as_bytes().to_vec(),
-        )])
+        Self::new(vec![Helper::binary(architecture, script.as_bytes().to_vec())])
     }
 }
 

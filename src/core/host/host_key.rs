@@ -16,7 +16,8 @@ pub enum HostKey {
 /// A text that is neither a public key line nor a fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "not a host key: give a public key such as \"ssh-ed25519 AAAA…\" or a fingerprint such as \"SHA256:…\""
+    "not a host key: give a public key such as \"ssh-ed25519 AAAA…\" or a fingerprint such as \
+     \"SHA256:…\""
 )]
 pub struct ParseHostKeyError;
 
@@ -28,9 +29,7 @@ impl FromStr for HostKey {
         if let Some(hash) = text.strip_prefix("SHA256:") {
             let hash = hash.trim_end_matches('=');
             let is_hash = hash.len() == 43
-                && hash
-                    .bytes()
-                    .all(|b| b.is_ascii_alphanumeric() || b == b'+' || b == b'/');
+                && hash.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'+' || b == b'/');
             return if is_hash {
                 Ok(Self::Fingerprint(format!("SHA256:{hash}")))
             } else {
@@ -44,13 +43,11 @@ impl FromStr for HostKey {
     }
 }
 
-/// The first two fields of a public key or certificate. OpenSSH accepts any blanks between them, and russh one space.
+/// The first two fields of a public key or certificate. OpenSSH accepts any blanks between them,
+/// and russh one space.
 pub(crate) fn type_and_key(line: &str) -> String {
     let line = formats::text::normalize(line);
-    line.split_whitespace()
-        .take(2)
-        .collect::<Vec<_>>()
-        .join(" ")
+    line.split_whitespace().take(2).collect::<Vec<_>>().join(" ")
 }
 
 impl fmt::Display for HostKey {
@@ -94,10 +91,7 @@ pub(crate) fn fingerprint(key: &PublicKey) -> String {
 pub(crate) fn line(key: &PublicKey) -> String {
     let mut key = key.clone();
     key.set_comment("");
-    key.to_openssh().map_or_else(
-        |_| key.algorithm().to_string(),
-        |line| line.trim_end().to_owned(),
-    )
+    key.to_openssh().map_or_else(|_| key.algorithm().to_string(), |line| line.trim_end().to_owned())
 }
 
 #[cfg(test)]
@@ -111,23 +105,14 @@ mod tests {
     fn a_key_and_its_fingerprint_pin_the_same_key() {
         let pinned: HostKey = format!("{KEY} a comment").parse().expect("a key");
         assert_eq!(pinned.to_string(), KEY);
-        let HostKey::Key(key) = &pinned else {
-            panic!("{pinned} is a key")
-        };
+        let HostKey::Key(key) = &pinned else { panic!("{pinned} is a key") };
         let by_hash: HostKey = fingerprint(key).parse().expect("a fingerprint");
         assert!(by_hash.matches(key) && pinned.matches(key));
     }
 
     #[test]
     fn rejects_malformed_host_keys() {
-        for text in [
-            "",
-            "SHA256:",
-            "MD5:aa:bb",
-            "ssh-ed25519",
-            "SHA256:short",
-            "hello world",
-        ] {
+        for text in ["", "SHA256:", "MD5:aa:bb", "ssh-ed25519", "SHA256:short", "hello world"] {
             assert_eq!(text.parse::<HostKey>(), Err(ParseHostKeyError), "{text}");
         }
     }

@@ -1,4 +1,5 @@
-//! Known hosts: which keys a host may present, by the rules of sshd(8), "`SSH_KNOWN_HOSTS` FILE FORMAT".
+//! Known hosts: which keys a host may present, by the rules of sshd(8), "`SSH_KNOWN_HOSTS` FILE
+//! FORMAT".
 //!
 //! Classifies a key as known, unknown, changed or revoked. The session decides what to do about it.
 //! The files are never written.
@@ -47,7 +48,8 @@ enum Marker {
 #[derive(Clone, Debug)]
 struct Entry {
     marker: Marker,
-    /// False if the port is not 22 and the line names the host without it. Such a line can only confirm a key.
+    /// False if the port is not 22 and the line names the host without it. Such a line can only
+    /// confirm a key.
     names_port: bool,
     key: PublicKey,
     place: Place,
@@ -98,10 +100,7 @@ impl KnownKeys {
                         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                         Err(error) => {
                             let source = Arc::new(error);
-                            return Err(ReadError {
-                                path: path.clone(),
-                                source,
-                            });
+                            return Err(ReadError { path: path.clone(), source });
                         }
                     }
                     keys.sources.push(name);
@@ -119,10 +118,7 @@ impl KnownKeys {
         let host = canonical(host);
         let with_port = name(&host, port);
         for (index, line) in text.lines().enumerate() {
-            let place = || Place {
-                source: source.to_owned(),
-                line: index + 1,
-            };
+            let place = || Place { source: source.to_owned(), line: index + 1 };
             // As in OpenSSH, a line that cannot be read matches no host.
             let Some((marker, patterns, key)) = parse(line) else {
                 continue;
@@ -132,12 +128,7 @@ impl KnownKeys {
                 let Ok(key) = PublicKey::from_openssh(&host_key::type_and_key(key)) else {
                     continue;
                 };
-                self.entries.push(Entry {
-                    marker,
-                    names_port,
-                    key,
-                    place: place(),
-                });
+                self.entries.push(Entry { marker, names_port, key, place: place() });
             }
         }
     }
@@ -147,15 +138,11 @@ impl KnownKeys {
         &self.sources
     }
 
-    /// The types of the host's known keys. They are requested first, because the server presents only one key, and
-    /// might otherwise choose one of an unknown type.
+    /// The types of the host's known keys. They are requested first, because the server presents
+    /// only one key, and might otherwise choose one of an unknown type.
     pub(crate) fn algorithms(&self) -> Vec<Algorithm> {
         let mut algorithms: Vec<Algorithm> = Vec::new();
-        for entry in self
-            .entries
-            .iter()
-            .filter(|entry| entry.marker == Marker::None)
-        {
+        for entry in self.entries.iter().filter(|entry| entry.marker == Marker::None) {
             let algorithm = entry.key.algorithm();
             if !algorithms.contains(&algorithm) {
                 algorithms.push(algorithm);
@@ -166,9 +153,7 @@ impl KnownKeys {
 
     /// Whether any certificate authority is trusted for the host.
     pub(crate) fn trusts_authority(&self) -> bool {
-        self.entries
-            .iter()
-            .any(|entry| entry.marker == Marker::CertAuthority)
+        self.entries.iter().any(|entry| entry.marker == Marker::CertAuthority)
     }
 
     /// Checks a plain key.
@@ -176,25 +161,16 @@ impl KnownKeys {
         if let Some(place) = self.revoked(key) {
             return Verdict::Revoked { place };
         }
-        let plain = || {
-            self.entries
-                .iter()
-                .filter(|entry| entry.marker == Marker::None)
-        };
+        let plain = || self.entries.iter().filter(|entry| entry.marker == Marker::None);
         if plain().any(|entry| entry.key.key_data() == key.key_data()) {
             return Verdict::Known;
         }
         let binding = || plain().filter(|entry| entry.names_port);
         if let Some(entry) = binding().find(|entry| entry.key.algorithm() == key.algorithm()) {
             let known = host_key::fingerprint(&entry.key);
-            return Verdict::Changed {
-                place: entry.place.clone(),
-                known,
-            };
+            return Verdict::Changed { place: entry.place.clone(), known };
         }
-        Verdict::Unknown {
-            others: binding().map(|entry| entry.place.clone()).collect(),
-        }
+        Verdict::Unknown { others: binding().map(|entry| entry.place.clone()).collect() }
     }
 
     /// Checks a certificate for `host` at `now` (Unix time in seconds).
@@ -214,9 +190,7 @@ impl KnownKeys {
         if !self.trusts_signer(certificate) {
             return self.check(&bare);
         }
-        let bad = |why: &str| Verdict::BadCertificate {
-            why: why.to_owned(),
-        };
+        let bad = |why: &str| Verdict::BadCertificate { why: why.to_owned() };
         let fingerprint = authority.fingerprint(russh::keys::HashAlg::Sha256);
         if certificate.cert_type() != CertType::Host {
             return bad("it is a certificate for users, not for hosts");
@@ -230,9 +204,7 @@ impl KnownKeys {
         let principals = certificate.valid_principals();
         let host = canonical(host);
         if principals.is_empty()
-            || principals
-                .iter()
-                .any(|name| glob(&name.to_ascii_lowercase(), &host))
+            || principals.iter().any(|name| glob(&name.to_ascii_lowercase(), &host))
         {
             Verdict::Known
         } else {
@@ -253,26 +225,18 @@ impl KnownKeys {
         let is_revoked = |entry: &&Entry| {
             entry.marker == Marker::Revoked && entry.key.key_data() == key.key_data()
         };
-        self.entries
-            .iter()
-            .find(is_revoked)
-            .map(|entry| entry.place.clone())
+        self.entries.iter().find(is_revoked).map(|entry| entry.place.clone())
     }
 }
 
 /// Normalizes a host as ssh(1) does, so that each address has one spelling.
 fn canonical(host: &str) -> String {
-    host.parse::<IpAddr>()
-        .map_or_else(|_| host.to_ascii_lowercase(), |address| address.to_string())
+    host.parse::<IpAddr>().map_or_else(|_| host.to_ascii_lowercase(), |address| address.to_string())
 }
 
 /// What a known hosts file calls `host` at `port`.
 pub(crate) fn name(host: &str, port: u16) -> String {
-    if port == 22 {
-        host.to_owned()
-    } else {
-        format!("[{host}]:{port}")
-    }
+    if port == 22 { host.to_owned() } else { format!("[{host}]:{port}") }
 }
 
 fn parse(line: &str) -> Option<(Marker, &str, &str)> {
@@ -284,11 +248,7 @@ fn parse(line: &str) -> Option<(Marker, &str, &str)> {
     let (marker, patterns, key) = match first {
         "@cert-authority" | "@revoked" => {
             let (patterns, key) = rest.trim_start().split_once([' ', '\t'])?;
-            let marker = if first == "@revoked" {
-                Marker::Revoked
-            } else {
-                Marker::CertAuthority
-            };
+            let marker = if first == "@revoked" { Marker::Revoked } else { Marker::CertAuthority };
             (marker, patterns, key)
         }
         _ if first.starts_with('@') => return None,
@@ -326,7 +286,8 @@ fn matches_hash(hashed: &str, name: &str) -> bool {
     hmac::verify(&key, name.as_bytes(), &hash).is_ok()
 }
 
-/// `*` matches any text and `?` one character (`ssh_config(5)`, PATTERNS). Backtracks only to the last star.
+/// `*` matches any text and `?` one character (`ssh_config(5)`, PATTERNS). Backtracks only to the
+/// last star.
 fn glob(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
     let (mut p, mut t) = (0, 0);
@@ -360,25 +321,21 @@ mod tests {
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILM+rvN+ot98qgEN796jTiQfZfG1KaT0PtFDJ/XFSqti";
     const OTHER: &str =
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJdD7y3aLq454yWBdwLWbieU1ebz9/cu7/QEXn9OIeZJ";
-    const ECDSA: &str = "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBHwf2HMM5TRXvo2SQJjsNkiDD5KqiiNjrGVv3UUh+mMT5RHxiRtOnlqvjhQtBq0VpmpCV/PwUdhOig4vkbqAcEc=";
+    const ECDSA: &str = "ecdsa-sha2-nistp256 \
+                         AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBHwf2HMM5TRXvo2SQJjsNk\
+                         iDD5KqiiNjrGVv3UUh+mMT5RHxiRtOnlqvjhQtBq0VpmpCV/PwUdhOig4vkbqAcEc=";
 
     fn key(line: &str) -> PublicKey {
         PublicKey::from_openssh(line).expect("a key")
     }
 
     fn known(text: &str, host: &str, port: u16) -> KnownKeys {
-        let source = profile::KnownHosts::Text {
-            name: "known_hosts".into(),
-            text: text.into(),
-        };
+        let source = profile::KnownHosts::Text { name: "known_hosts".into(), text: text.into() };
         KnownKeys::read(&[source], host, port).expect("a text can be read")
     }
 
     fn place(line: usize) -> Place {
-        Place {
-            source: "known_hosts".into(),
-            line,
-        }
+        Place { source: "known_hosts".into(), line }
     }
 
     #[test]
@@ -398,11 +355,7 @@ mod tests {
             ("[fdec::c]:2222", "fdec:0::c", 2222, true),
         ] {
             let verdict = known(&format!("{patterns} {ED25519}"), host, port).check(&key(ED25519));
-            assert_eq!(
-                verdict == Verdict::Known,
-                expected,
-                "{patterns} {host} {port}"
-            );
+            assert_eq!(verdict == Verdict::Known, expected, "{patterns} {host} {port}");
         }
     }
 
@@ -412,10 +365,7 @@ mod tests {
         let mac = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, salt);
         let hash = STANDARD.encode(hmac::sign(&mac, b"[10.0.1.10]:2222"));
         let line = format!("|1|{}|{hash} {ED25519}", STANDARD.encode(salt));
-        assert_eq!(
-            known(&line, "10.0.1.10", 2222).check(&key(ED25519)),
-            Verdict::Known
-        );
+        assert_eq!(known(&line, "10.0.1.10", 2222).check(&key(ED25519)), Verdict::Known);
         let other = known(&line, "10.0.1.10", 22).check(&key(ED25519));
         assert_eq!(other, Verdict::Unknown { others: vec![] });
     }
@@ -425,34 +375,20 @@ mod tests {
         let text = format!("# comment\n\nh {ECDSA}\nh {OTHER}\n");
         let verdict = known(&text, "h", 22).check(&key(ED25519));
         let known = host_key::fingerprint(&key(OTHER));
-        assert_eq!(
-            verdict,
-            Verdict::Changed {
-                place: place(4),
-                known
-            }
-        );
+        assert_eq!(verdict, Verdict::Changed { place: place(4), known });
     }
 
     #[test]
     fn a_key_of_another_type_is_unknown_and_the_known_type_is_requested() {
         let keys = known(&format!("h {ECDSA}\n"), "h", 22);
-        assert_eq!(
-            keys.check(&key(ED25519)),
-            Verdict::Unknown {
-                others: vec![place(1)]
-            }
-        );
+        assert_eq!(keys.check(&key(ED25519)), Verdict::Unknown { others: vec![place(1)] });
         assert_eq!(keys.algorithms(), [key(ECDSA).algorithm()]);
     }
 
     #[test]
     fn an_entry_without_a_port_never_reports_a_change() {
         let keys = known(&format!("h {OTHER}\n"), "h", 2222);
-        assert_eq!(
-            keys.check(&key(ED25519)),
-            Verdict::Unknown { others: vec![] }
-        );
+        assert_eq!(keys.check(&key(ED25519)), Verdict::Unknown { others: vec![] });
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Launches the helper on a host over one channel, uploading it first if it is missing.
 //!
-//! Waits for the helper's first line, and leaves the rest of the stream to the caller. Nothing is sent until the host
-//! requests it with a line that contains the nonce, so neither the password nor the binary can reach a login script.
+//! Waits for the helper's first line, and leaves the rest of the stream to the caller. Nothing is
+//! sent until the host requests it with a line that contains the nonce, so neither the password nor
+//! the binary can reach a login script.
 
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ const MAX_BANNER_BYTES: usize = 64 << 10;
 /// The helper is uploaded in chunks of this size, each with its own timeout.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// How long the launch script may try to fetch the helper from another host: the sum of its two timeouts.
+/// How long the launch script may try to fetch the helper from another host: the sum of its two
+/// timeouts.
 const FETCH_LIMIT: Duration = Duration::from_secs(20);
 
 /// Where helpers are kept on a host.
@@ -37,13 +39,14 @@ pub(crate) const CACHE: &str = "/opt/etcd-node/cache";
 ///
 /// One line without single quotes, exclamation marks and backslashes, so that sh, bash, zsh, dash,
 /// csh and fish hand it to `sh -c` as it is. Arguments: nonce, cache directory, how far the file in
-/// the cache is trusted ([`Trust`]), then for each architecture of [`Architecture::ALL`] the hash of
-/// its helper or a dash. `cat` could not detect the end of the binary, so `head -c` reads as many bytes as the
-/// preceding line specifies. The file is flushed before it is renamed, so that it is complete or absent after a power
-/// failure.
+/// the cache is trusted ([`Trust`]), then for each architecture of [`Architecture::ALL`] the hash
+/// of its helper or a dash. `cat` could not detect the end of the binary, so `head -c` reads as
+/// many bytes as the preceding line specifies. The file is flushed before it is renamed, so that it
+/// is complete or absent after a power failure.
 ///
-/// If an address, a port and a token follow the size, the script fetches the uncompressed helper from that host with bash's
-/// `/dev/tcp`. If bash or `timeout` is missing, the host is unreachable or the hash differs, it requests the helper again.
+/// If an address, a port and a token follow the size, the script fetches the uncompressed helper
+/// from that host with bash's `/dev/tcp`. If bash or `timeout` is missing, the host is unreachable
+/// or the hash differs, it requests the helper again.
 const SCRIPT: &str = concat!(
     r#"umask 022; k=$1; c=$2; m=$(uname -m) || exit 126; h=-; "#,
     r#"case $m in x86_64) h=$4;; aarch64) h=$5;; esac; "#,
@@ -69,14 +72,14 @@ const SCRIPT: &str = concat!(
     r#"exec $f serve $k"#,
 );
 
-/// How far the helper in a host's cache is trusted. It was verified before it was renamed, and hashing it at every
-/// launch would dominate the launch time (45 ms of 60).
+/// How far the helper in a host's cache is trusted. It was verified before it was renamed, and
+/// hashing it at every launch would dominate the launch time (45 ms of 60).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
     /// It is started without verification.
     Name,
-    /// It is verified, and uploaded again on a mismatch. Used after a failed launch, because a file system repair or
-    /// a manual change may have corrupted it.
+    /// It is verified, and uploaded again on a mismatch. Used after a failed launch, because a file
+    /// system repair or a manual change may have corrupted it.
     Hash,
 }
 
@@ -139,21 +142,14 @@ impl Launch<'_> {
     ) -> Result<Launched, Error> {
         let nonce = nonce();
         let cut = |_| self.cut("starting the helper");
-        let channel = session
-            .handle
-            .channel_open_session()
-            .await
-            .map_err(|error| match error {
-                russh::Error::ChannelOpenFailure(_) => {
-                    self.refused(Refusal::ExecRefused, String::new())
-                }
-                _ => self.cut("opening a channel"),
-            })?;
+        let channel = session.handle.channel_open_session().await.map_err(|error| match error {
+            russh::Error::ChannelOpenFailure(_) => {
+                self.refused(Refusal::ExecRefused, String::new())
+            }
+            _ => self.cut("opening a channel"),
+        })?;
         let prompt = format!("etcd-node-{nonce}-password:");
-        channel
-            .exec(true, self.command(&nonce, &prompt))
-            .await
-            .map_err(cut)?;
+        channel.exec(true, self.command(&nonce, &prompt)).await.map_err(cut)?;
         let (mut read, write) = channel.split();
         let mut received = Received {
             pending: Vec::new(),
@@ -182,14 +178,11 @@ impl Launch<'_> {
                                 let first = Bytes::from(std::mem::take(&mut received.pending));
                                 debug!(host = self.host, version, "the helper is ready");
                                 let (pipe, watch) = Pipe::new(first, received.errors, read, write);
-                                return Ok(Launched {
-                                    pipe,
-                                    watch,
-                                    version,
-                                });
+                                return Ok(Launched { pipe, watch, version });
                             }
                             Line::None { machine } => return Err(self.no_helper(machine)),
-                            // The launch script requests only one upload, so a further request comes from something else.
+                            // The launch script requests only one upload, so a further request
+                            // comes from something else.
                             Line::Need { .. } if delivered == Delivered::Upload => {
                                 return Err(self.refused(Refusal::AskedAgain, received.shown(self)));
                             }
@@ -238,10 +231,9 @@ impl Launch<'_> {
                 Err(self.refused(received.recognise(end, self.user), received.shown(self)))
             }
             None if session.handle.is_closed() => Err(self.cut("starting the helper")),
-            None => Err(self.refused(
-                received.recognise(End::Closed, self.user),
-                received.shown(self),
-            )),
+            None => {
+                Err(self.refused(received.recognise(End::Closed, self.user), received.shown(self)))
+            }
         }
     }
 
@@ -250,8 +242,9 @@ impl Launch<'_> {
         let sudo = match (self.user, self.sudo_password) {
             ("root", _) => String::new(),
             (_, None) => "sudo -n -- ".to_owned(),
-            // -k: with cached credentials, sudo would leave the password on stdin for the next reader.
-            // --stdin: `env` of uutils 0.0.30 takes -S for its own option, even after the command.
+            // -k: with cached credentials, sudo would leave the password on stdin for the next
+            // reader. --stdin: `env` of uutils 0.0.30 takes -S for its own option, even after the
+            // command.
             (_, Some(_)) => format!("sudo --stdin -k -p {prompt} -- "),
         };
         let mut command = format!(
@@ -264,11 +257,7 @@ impl Launch<'_> {
         );
         for architecture in Architecture::ALL {
             command.push(' ');
-            command.push_str(
-                self.helpers
-                    .get(architecture)
-                    .map_or("-", |helper| helper.sha256()),
-            );
+            command.push_str(self.helpers.get(architecture).map_or("-", |helper| helper.sha256()));
         }
         command
     }
@@ -288,10 +277,7 @@ impl Launch<'_> {
             1 => {
                 received.gave_password = true;
                 let line = Bytes::from(format!("{}\n", password.expose()));
-                write
-                    .data_bytes(line)
-                    .await
-                    .map_err(|_| self.cut("sending the sudo password"))
+                write.data_bytes(line).await.map_err(|_| self.cut("sending the sudo password"))
             }
             _ => Err(self.refused(Refusal::SudoPasswordWrong, received.shown(self))),
         }
@@ -324,8 +310,9 @@ impl Launch<'_> {
             let deadline = Instant::now() + self.limit;
             let sending = write.data_bytes(piece);
             tokio::pin!(sending);
-            // Keep reading during the upload, to notice an error such as a full disk and the exit that follows.
-            // Otherwise a window that never reopens would block the upload until the timeout.
+            // Keep reading during the upload, to notice an error such as a full disk and the exit
+            // that follows. Otherwise a window that never reopens would block the upload until the
+            // timeout.
             loop {
                 tokio::select! {
                     sent = &mut sending => {
@@ -346,7 +333,9 @@ impl Launch<'_> {
                             Some(_) => continue,
                         };
                         received.drain_errors(read, deadline).await;
-                        return Err(self.refused(received.recognise(end, self.user), received.shown(self)));
+                        return Err(
+                            self.refused(received.recognise(end, self.user), received.shown(self))
+                        );
                     }
                 }
             }
@@ -356,27 +345,14 @@ impl Launch<'_> {
 
     fn timeout_error(&self, received: &Received) -> Error {
         // sudo may be waiting at a custom prompt.
-        let recognised = Refusal::recognise(
-            &received.all,
-            End::Closed,
-            self.user,
-            received.gave_password,
-        );
-        let refusal = if recognised == Refusal::Unknown {
-            Refusal::Silent
-        } else {
-            recognised
-        };
+        let recognised =
+            Refusal::recognise(&received.all, End::Closed, self.user, received.gave_password);
+        let refusal = if recognised == Refusal::Unknown { Refusal::Silent } else { recognised };
         self.refused(refusal, received.shown(self))
     }
 
     fn refused(&self, refusal: Refusal, output: String) -> Error {
-        Error::Start {
-            host: self.host.to_owned(),
-            user: self.user.to_owned(),
-            refusal,
-            output,
-        }
+        Error::Start { host: self.host.to_owned(), user: self.user.to_owned(), refusal, output }
     }
 
     fn no_helper(&self, machine: String) -> Error {
@@ -384,18 +360,11 @@ impl Launch<'_> {
             .into_iter()
             .filter(|architecture| self.helpers.get(*architecture).is_some())
             .collect();
-        Error::NoHelper {
-            host: self.host.to_owned(),
-            machine,
-            available,
-        }
+        Error::NoHelper { host: self.host.to_owned(), machine, available }
     }
 
     fn cut(&self, doing: &'static str) -> Error {
-        Error::Cut {
-            host: self.host.to_owned(),
-            doing,
-        }
+        Error::Cut { host: self.host.to_owned(), doing }
     }
 }
 
@@ -440,12 +409,7 @@ impl Received {
 
     fn recognise(&self, end: End, user: &str) -> Refusal {
         let pending = String::from_utf8_lossy(&self.pending);
-        Refusal::recognise(
-            &format!("{}\n{pending}", self.all),
-            end,
-            user,
-            self.gave_password,
-        )
+        Refusal::recognise(&format!("{}\n{pending}", self.all), end, user, self.gave_password)
     }
 
     /// The sanitized tail of both streams.
@@ -492,17 +456,10 @@ mod tests {
 
     #[test]
     fn ignores_lines_without_the_nonce() {
-        let ready = Line::Ready {
-            version: "0.1.0".into(),
-        };
+        let ready = Line::Ready { version: "0.1.0".into() };
         assert_eq!(parse("ETCD-NODE-READY abc 0.1.0", "abc"), Some(ready));
-        let need = Line::Need {
-            machine: "x86_64".into(),
-        };
-        assert_eq!(
-            parse("no line end hereETCD-NODE-NEED abc x86_64", "abc"),
-            Some(need)
-        );
+        let need = Line::Need { machine: "x86_64".into() };
+        assert_eq!(parse("no line end hereETCD-NODE-NEED abc x86_64", "abc"), Some(need));
         assert_eq!(parse("ETCD-NODE-READY other 0.1.0", "abc"), None);
         assert_eq!(parse("ETCD-NODE-READY abc", "abc"), None);
         assert_eq!(parse("welcome", "abc"), None);

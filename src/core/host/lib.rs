@@ -4,8 +4,8 @@
 //! it is missing) and returns a [`Node`] for calls to it. All resources share one connection per
 //! host and login.
 //!
-//! This crate knows nothing about etcd, runs no remote shell code except the constant launch script, and
-//! leaves it to the caller what to do about an unreachable host.
+//! This crate knows nothing about etcd, runs no remote shell code except the constant launch
+//! script, and leaves it to the caller what to do about an unreachable host.
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 

@@ -1,7 +1,7 @@
 //! The helper on a host, ready to be called.
 //!
-//! Converts gRPC statuses into typed errors. Retrying is the caller's decision; it is safe after a lost
-//! connection, because all calls are idempotent.
+//! Converts gRPC statuses into typed errors. Retrying is the caller's decision; it is safe after a
+//! lost connection, because all calls are idempotent.
 
 use std::{
     error::Error as _,
@@ -46,15 +46,16 @@ use crate::{
 /// The flow-control window of one call, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
 
-/// The connection's window: the HTTP/2 maximum (RFC 9113, 6.9.1), so that a stalled image download does not
-/// block other calls to the same host.
+/// The connection's window: the HTTP/2 maximum (RFC 9113, 6.9.1), so that a stalled image download
+/// does not block other calls to the same host.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// The maximum size of a request.
 const MESSAGE_LIMIT: usize = 16 << 20;
 
-/// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200 clusters fit.
-/// It is no higher because a response with many empty fields takes up to 200 times its size in memory.
+/// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200
+/// clusters fit. It is no higher because a response with many empty fields takes up to 200 times
+/// its size in memory.
 const ANSWER_LIMIT: usize = 4 << 20;
 
 /// Archives are sent in chunks of this size.
@@ -73,14 +74,9 @@ pub struct Operator(MetadataValue<Ascii>);
 impl Operator {
     /// `text` names the operator. Characters other than printable ASCII become `?`.
     pub(crate) fn new(text: &str) -> Self {
-        let text: String = text
-            .chars()
-            .map(|c| if matches!(c, ' '..='~') { c } else { '?' })
-            .collect();
-        Self(
-            text.parse()
-                .expect("printable ASCII is a valid metadata value"),
-        )
+        let text: String =
+            text.chars().map(|c| if matches!(c, ' '..='~') { c } else { '?' }).collect();
+        Self(text.parse().expect("printable ASCII is a valid metadata value"))
     }
 }
 
@@ -103,19 +99,15 @@ struct Connection {
     host: String,
     version: String,
     carrier: Box<dyn Carrier>,
-    /// When it was last handed out, as Unix time in milliseconds. Unlike the monotonic clock, this one advances while
-    /// the machine is suspended.
+    /// When it was last handed out, as Unix time in milliseconds. Unlike the monotonic clock, this
+    /// one advances while the machine is suspended.
     used_ms: AtomicU64,
     keepalive_interval: Duration,
 }
 
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "Node({}, {})",
-            self.connection.host, self.connection.version
-        )
+        write!(f, "Node({}, {})", self.connection.host, self.connection.version)
     }
 }
 
@@ -128,11 +120,7 @@ impl Node {
         timing: &Timing,
         operator: Operator,
     ) -> Result<Self, Error> {
-        let Launched {
-            pipe,
-            watch,
-            version,
-        } = launched;
+        let Launched { pipe, watch, version } = launched;
         let program = watch;
         let carrier = Box::new(Ssh { session, program });
         Self::open(host, pipe, carrier, version, timing, operator).await
@@ -160,9 +148,7 @@ impl Node {
         let mut stream = Some(stream);
         let connector = tower::service_fn(move |_: Uri| {
             // The helper is on this one stream; when it breaks, the pool starts another.
-            let stream = stream
-                .take()
-                .ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected));
+            let stream = stream.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected));
             std::future::ready(stream.map(TokioIo::new))
         });
         let channel = Endpoint::from_static("http://etcd-node.internal")
@@ -173,10 +159,7 @@ impl Node {
             .keep_alive_while_idle(true)
             .connect_with_connector(connector)
             .await
-            .map_err(|_| Error::Cut {
-                host: host.to_owned(),
-                doing: "connecting to the helper",
-            })?;
+            .map_err(|_| Error::Cut { host: host.to_owned(), doing: "connecting to the helper" })?;
         let client = NodeClient::with_interceptor(channel, operator)
             .max_decoding_message_size(ANSWER_LIMIT)
             .max_encoding_message_size(MESSAGE_LIMIT);
@@ -187,10 +170,7 @@ impl Node {
             used_ms: AtomicU64::new(now_ms()),
             keepalive_interval: timing.keepalive_interval,
         };
-        Ok(Self {
-            connection: Arc::new(connection),
-            client,
-        })
+        Ok(Self { connection: Arc::new(connection), client })
     }
 
     /// Version of the helper, as it reported at startup.
@@ -206,7 +186,8 @@ impl Node {
     /// Makes one call; `name` is for errors and logs.
     ///
     /// ```ignore
-    /// let facts = node.call("Observe", |mut client| async move { client.observe(request).await }).await?;
+    /// let facts =
+    ///     node.call("Observe", |mut client| async move { client.observe(request).await }).await?;
     /// ```
     pub async fn call<T, C, F>(&self, name: &'static str, call: C) -> Result<T, NodeError>
     where
@@ -247,12 +228,7 @@ impl Node {
             message(Part::Chunk(chunk))
         });
         let mut client = self.client();
-        self.send(
-            "Install",
-            client.install(ReceiverStream::new(receiver)),
-            feed,
-        )
-        .await
+        self.send("Install", client.install(ReceiverStream::new(receiver)), feed).await
     }
 
     /// Streams a database snapshot to the host.
@@ -268,12 +244,7 @@ impl Node {
             message(Part::Chunk(chunk))
         });
         let mut client = self.client();
-        self.send(
-            "StageSnapshot",
-            client.stage_snapshot(ReceiverStream::new(receiver)),
-            feed,
-        )
-        .await
+        self.send("StageSnapshot", client.stage_snapshot(ReceiverStream::new(receiver)), feed).await
     }
 
     /// Streams deltas to the host, which applies them to a staged snapshot.
@@ -318,8 +289,8 @@ impl Node {
         }
     }
 
-    /// Whether the connection is usable. Pings the peer if it has been idle for longer than the keepalive interval,
-    /// including time that this machine was suspended.
+    /// Whether the connection is usable. Pings the peer if it has been idle for longer than the
+    /// keepalive interval, including time that this machine was suspended.
     pub(crate) async fn is_alive(&self) -> bool {
         let connection = &self.connection;
         if !connection.carrier.is_open() {
@@ -352,13 +323,9 @@ impl Node {
         let kind = if let Some(failure) = failure(&status) {
             NodeErrorKind::Failed(Box::new(failure))
         } else if is_too_large(&status) {
-            NodeErrorKind::TooLarge {
-                limit_mib: ANSWER_LIMIT >> 20,
-            }
+            NodeErrorKind::TooLarge { limit_mib: ANSWER_LIMIT >> 20 }
         } else if is_lost(&status) {
-            NodeErrorKind::Lost {
-                ending: self.connection.carrier.ending().await,
-            }
+            NodeErrorKind::Lost { ending: self.connection.carrier.ending().await }
         } else {
             NodeErrorKind::Status(Box::new(status))
         };
@@ -366,11 +333,7 @@ impl Node {
     }
 
     fn failed(&self, call: &'static str, kind: NodeErrorKind) -> NodeError {
-        NodeError {
-            host: self.connection.host.clone(),
-            call,
-            kind,
-        }
+        NodeError { host: self.connection.host.clone(), call, kind }
     }
 }
 
@@ -395,24 +358,22 @@ async fn feed<M>(
 }
 
 fn now_ms() -> u64 {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Statuses that tonic generates for a broken transport have a source error; those of the helper do not.
+/// Statuses that tonic generates for a broken transport have a source error; those of the helper do
+/// not.
 fn is_lost(status: &Status) -> bool {
     status.source().is_some()
         || (status.code() == Code::Unknown && status.message().contains("h2 protocol error"))
 }
 
-/// Whether tonic refused a response for its size. The helper accepts larger requests than the provider sends.
+/// Whether tonic refused a response for its size. The helper accepts larger requests than the
+/// provider sends.
 fn is_too_large(status: &Status) -> bool {
     status.code() == Code::OutOfRange
-        && status
-            .message()
-            .contains("decoded message length too large")
+        && status.message().contains("decoded message length too large")
 }
 
 /// The helper's failure details; `None` if the status does not come from the helper.

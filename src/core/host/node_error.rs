@@ -104,9 +104,7 @@ impl fmt::Display for NodeErrorKind {
                     lines => write!(f, ":\n  {}", lines.join("\n  ")),
                 }
             }
-            Self::Lost {
-                ending: Some(ending),
-            } => {
+            Self::Lost { ending: Some(ending) } => {
                 write!(f, "the helper exited before it answered: {ending}")
             }
             Self::Lost { ending: None } => {
@@ -116,7 +114,8 @@ impl fmt::Display for NodeErrorKind {
             // `status` and `discover` print no hint, so the message names the likely cause.
             Self::TooLarge { limit_mib } => write!(
                 f,
-                "the response exceeds the limit of {limit_mib} MiB; the host may have too many clusters"
+                "the response exceeds the limit of {limit_mib} MiB; the host may have too many \
+                 clusters"
             ),
             Self::Archive(error) => write!(f, "the archive could not be read: {error}"),
             Self::Status(status) => {
@@ -137,10 +136,7 @@ impl NodeError {
 
     /// Whether there was no answer, so that the outcome is not known.
     pub fn is_lost(&self) -> bool {
-        matches!(
-            self.kind,
-            NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. }
-        )
+        matches!(self.kind, NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. })
     }
 
     /// Whether the same call can succeed soon without intervention.
@@ -148,10 +144,7 @@ impl NodeError {
         match &self.kind {
             NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => true,
             NodeErrorKind::Failed(failure) => {
-                matches!(
-                    failure.kind(),
-                    Kind::Locked | Kind::NotYet | Kind::CaUnavailable
-                )
+                matches!(failure.kind(), Kind::Locked | Kind::NotYet | Kind::CaUnavailable)
             }
             NodeErrorKind::TooLarge { .. }
             | NodeErrorKind::Archive(_)
@@ -197,9 +190,9 @@ impl NodeError {
                     self.host
                 )
             }
-            NodeErrorKind::TooLarge { .. } => {
-                "if the host has about 200 clusters or more, move some to other hosts. Otherwise, please report this.".to_owned()
-            }
+            NodeErrorKind::TooLarge { .. } => "if the host has about 200 clusters or more, move \
+                                               some to other hosts. Otherwise, please report this."
+                .to_owned(),
             NodeErrorKind::Archive(_) => {
                 "clear the download cache and run the command again.".to_owned()
             }
@@ -225,9 +218,6 @@ mod tests {
             NodeErrorKind::Failed(Box::new(failure)).to_string()
         };
         assert_eq!(text(&["one"]), "systemctl start a.service failed: one");
-        assert_eq!(
-            text(&["one", "two"]),
-            "systemctl start a.service failed:\n  one\n  two"
-        );
+        assert_eq!(text(&["one", "two"]), "systemctl start a.service failed:\n  one\n  two");
     }
 }

@@ -1,6 +1,7 @@
 //! The standard input and output of a remote process as one stream.
 //!
-//! Its standard error and exit status are recorded separately, because the stream can only report that it broke.
+//! Its standard error and exit status are recorded separately, because the stream can only report
+//! that it broke.
 
 use std::{
     fmt, io,
@@ -17,8 +18,8 @@ use tokio::{
 
 use crate::text::{self, Tail};
 
-/// The number of messages buffered for the reader. A slow reader applies backpressure to the connection and so to the
-/// sender, which is harmless because there is no other traffic.
+/// The number of messages buffered for the reader. A slow reader applies backpressure to the
+/// connection and so to the sender, which is harmless because there is no other traffic.
 const QUEUE: usize = 64;
 
 /// How a remote process ended, as far as the server reported it.
@@ -43,11 +44,7 @@ impl fmt::Display for Ending {
             (None, Some(status)) => write!(f, "it exited with code {status}")?,
             (None, None) => f.write_str("the connection was lost")?,
         }
-        if self.output.is_empty() {
-            Ok(())
-        } else {
-            write!(f, "; it printed: {}", self.output)
-        }
+        if self.output.is_empty() { Ok(()) } else { write!(f, "; it printed: {}", self.output) }
     }
 }
 
@@ -63,11 +60,7 @@ impl Watch {
 
     /// Waits for the process to end.
     pub(crate) async fn ended(&mut self) -> Option<Ending> {
-        self.0
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|ending| ending.clone())
+        self.0.wait_for(Option::is_some).await.ok().and_then(|ending| ending.clone())
     }
 }
 
@@ -79,7 +72,8 @@ pub(crate) struct Pipe {
 }
 
 impl Pipe {
-    /// Takes over a channel from which `first` has already been read, together with the standard error so far.
+    /// Takes over a channel from which `first` has already been read, together with the standard
+    /// error so far.
     pub(crate) fn new(
         first: Bytes,
         errors: Tail,
@@ -90,14 +84,7 @@ impl Pipe {
         let (end, ended) = watch::channel(None);
         let writer = Box::pin(write.make_writer());
         tokio::spawn(pump(read, write, sender, errors, end));
-        (
-            Self {
-                first,
-                rest,
-                writer,
-            },
-            Watch(ended),
-        )
+        (Self { first, rest, writer }, Watch(ended))
     }
 }
 
@@ -116,7 +103,8 @@ async fn pump(
             message = read.wait() => message,
             () = sender.closed(), if is_read => {
                 is_read = false;
-                // The process sees the end of its input, and exits after finishing its current work.
+                // The process sees the end of its input, and exits after finishing its current
+                // work.
                 if write.eof().await.is_err() { None } else { continue }
             }
         };
@@ -129,9 +117,7 @@ async fn pump(
             Some(ChannelMsg::ExtendedData { data, .. }) => {
                 errors.push(&data);
             }
-            Some(ChannelMsg::ExitStatus {
-                exit_status: status,
-            }) => exit_status = Some(status),
+            Some(ChannelMsg::ExitStatus { exit_status: status }) => exit_status = Some(status),
             Some(ChannelMsg::ExitSignal { signal_name, .. }) => {
                 signal = Some(signal_text(&signal_name));
             }
@@ -139,11 +125,7 @@ async fn pump(
         }
     }
     let output = errors.printable();
-    end.send_replace(Some(Ending {
-        exit_status,
-        signal,
-        output,
-    }));
+    end.send_replace(Some(Ending { exit_status, signal, output }));
     // Needed only if the peer has not closed it. The connection may already be lost.
     let _ = write.close().await;
 }

@@ -1,7 +1,7 @@
 //! One connection per host and login, shared by all its callers.
 //!
-//! Connects on first use, to many hosts concurrently, and once per host regardless of the number of callers. Replaces
-//! dead connections, and retries only transient errors.
+//! Connects on first use, to many hosts concurrently, and once per host regardless of the number of
+//! callers. Replaces dead connections, and retries only transient errors.
 
 use std::{
     collections::HashMap,
@@ -30,24 +30,26 @@ use crate::{
 /// The total number of attempts for a connection that is dropped or refused.
 const ATTEMPTS: u32 = 3;
 
-/// The minimum delay before the second attempt, doubled before the third. Jitter adds up to the same amount again, so
-/// that many connections do not retry at once.
+/// The minimum delay before the second attempt, doubled before the third. Jitter adds up to the
+/// same amount again, so that many connections do not retry at once.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The connect timeout for one minute after a host has timed out. Otherwise every observation of a cluster would wait
-/// for the host that is down. It allows for one retransmission, which is sent after a second (RFC 6298, section 2).
+/// The connect timeout for one minute after a host has timed out. Otherwise every observation of a
+/// cluster would wait for the host that is down. It allows for one retransmission, which is sent
+/// after a second (RFC 6298, section 2).
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
-/// How often the short timeout applies only to the TCP connection. A slow host would otherwise never finish its key
-/// exchange again.
+/// How often the short timeout applies only to the TCP connection. A slow host would otherwise
+/// never finish its key exchange again.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(20);
 
 /// All connections of the process. Cheap to clone; clones are the same pool.
 #[derive(Clone)]
 pub struct Pool(Arc<dyn Connect>);
 
-/// The pool's operations. A trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
+/// The pool's operations. A trait object for the same reason as
+/// [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
     fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()>;
@@ -133,7 +135,8 @@ impl Pool {
         self.0.node(target).await
     }
 
-    /// Lets a host fetch a missing helper from another host that this was called for, or offer it to them on `address`.
+    /// Lets a host fetch a missing helper from another host that this was called for, or offer it
+    /// to them on `address`.
     pub fn relay_helper(&self, target: &Target, address: IpAddr) {
         self.0.relay().add(target, address);
     }
@@ -160,7 +163,8 @@ impl Connect for Connections {
             {
                 return Err(error.clone());
             }
-            // A pin that became known after the login may contradict it. A new handshake reports that.
+            // A pin that became known after the login may contradict it. A new handshake reports
+            // that.
             let first_use = target.profile.first_use.as_ref();
             if first_use.and_then(FirstUse::mismatch).is_some() {
                 state.node = None;
@@ -172,9 +176,8 @@ impl Connect for Connections {
                 info!("the connection to {} is dead; reconnecting", target.host);
             }
             state.node = None;
-            let is_due = state
-                .last_full_attempt
-                .is_none_or(|when| when.elapsed() >= SLOW_RETRY_INTERVAL);
+            let is_due =
+                state.last_full_attempt.is_none_or(|when| when.elapsed() >= SLOW_RETRY_INTERVAL);
             let (limited, is_full) = match (state.timed_out_recently(), is_due) {
                 (false, _) => (target.clone(), true),
                 (true, true) => (target.accepting_within(SHORT_TIMEOUT), true),
@@ -235,9 +238,7 @@ impl Connections {
 
     async fn connect(&self, target: &Target) -> Result<Node, Error> {
         let mut stop = self.stop.subscribe();
-        let stopped = || Error::Stopped {
-            host: target.host.clone(),
-        };
+        let stopped = || Error::Stopped { host: target.host.clone() };
         tokio::select! {
             biased;
             _ = stop.wait_for(|is_stopped| *is_stopped) => Err(stopped()),
@@ -251,7 +252,8 @@ impl Connections {
             let started = Instant::now();
             match self.attempt(target).await {
                 Ok(node) => return Ok(node),
-                // A host that was unresponsive for the whole timeout will not respond in the next second.
+                // A host that was unresponsive for the whole timeout will not respond in the next
+                // second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
                 // Nor will one that the network has reported as unreachable after several seconds.
                 Err(error)
@@ -280,7 +282,8 @@ impl Connections {
         let mut launch = Launch {
             host: &target.host,
             user: target.user(),
-            // Root needs no sudo, so a host that prompts anyway is trying to obtain the password of other hosts.
+            // Root needs no sudo, so a host that prompts anyway is trying to obtain the password of
+            // other hosts.
             sudo_password: target
                 .profile
                 .sudo_password

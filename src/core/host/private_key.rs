@@ -24,7 +24,8 @@ pub(crate) enum KeyError {
     #[error("it cannot be decrypted; the passphrase may be wrong")]
     Passphrase,
     #[error(
-        "its legacy PEM encryption is not supported; convert it with `ssh-keygen -p -f FILE`, or use an agent"
+        "its legacy PEM encryption is not supported; convert it with `ssh-keygen -p -f FILE`, or \
+         use an agent"
     )]
     Cipher,
     #[error("it is truncated: the END line is missing")]
@@ -37,7 +38,8 @@ pub(crate) enum KeyError {
     Format,
 }
 
-/// Decodes a key whose line breaks may have been escaped, replaced or removed, and which may be base64-encoded.
+/// Decodes a key whose line breaks may have been escaped, replaced or removed, and which may be
+/// base64-encoded.
 pub(crate) fn decode(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, KeyError> {
     let text = Zeroizing::new(normalize_pem(text));
     if text.trim_start().starts_with("PuTTY-User-Key-File-") {
@@ -122,20 +124,18 @@ impl Pem {
             return self.parse_der(&der, None).ok_or(KeyError::Passphrase);
         }
         match self.label.as_str() {
-            "ENCRYPTED PRIVATE KEY" => self
-                .parse_der(&self.der, Some(required()?))
-                .ok_or(KeyError::Passphrase),
+            "ENCRYPTED PRIVATE KEY" => {
+                self.parse_der(&self.der, Some(required()?)).ok_or(KeyError::Passphrase)
+            }
             "OPENSSH PRIVATE KEY" => {
                 let short = || short_scalar::decode(&self.der, passphrase);
                 let key = PrivateKey::from_bytes(&self.der).ok().or_else(short);
                 let key = key.ok_or(KeyError::Format)?;
                 match passphrase {
                     _ if !key.is_encrypted() => Ok(key),
-                    Some(passphrase) => key
-                        .decrypt(passphrase)
-                        .ok()
-                        .or_else(short)
-                        .ok_or(KeyError::Passphrase),
+                    Some(passphrase) => {
+                        key.decrypt(passphrase).ok().or_else(short).ok_or(KeyError::Passphrase)
+                    }
                     None => Err(KeyError::Encrypted(Some(key.public_key().clone().into()))),
                 }
             }
@@ -146,15 +146,13 @@ impl Pem {
     /// russh reads these formats only from PEM.
     fn parse_der(&self, der: &[u8], passphrase: Option<&str>) -> Option<PrivateKey> {
         let (label, base64) = (&self.label, Zeroizing::new(STANDARD.encode(der)));
-        let pem = format!(
-            "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
-            *base64
-        );
+        let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", *base64);
         decode_secret_key(&Zeroizing::new(pem), passphrase).ok()
     }
 }
 
-/// AES-CBC with a key from OpenSSL's `EVP_BytesToKey`: one round of MD5, salted with the start of the IV.
+/// AES-CBC with a key from OpenSSL's `EVP_BytesToKey`: one round of MD5, salted with the start of
+/// the IV.
 fn decrypt(
     cipher: &str,
     iv: [u8; 16],

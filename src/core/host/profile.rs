@@ -1,4 +1,5 @@
-//! Connection and login settings as plain data. This module reads no files and no environment variables.
+//! Connection and login settings as plain data. This module reads no files and no environment
+//! variables.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -24,30 +25,24 @@ impl Target {
         self.user.as_deref().unwrap_or(&self.profile.user)
     }
 
-    /// The same host with a connect timeout of at most `limit`. A proxy command keeps its timeout, because the
-    /// tunnels of cloud providers take seconds to open.
+    /// The same host with a connect timeout of at most `limit`. A proxy command keeps its timeout,
+    /// because the tunnels of cloud providers take seconds to open.
     #[must_use]
     pub fn answering_within(&self, limit: Duration) -> Self {
         let mut profile = (*self.profile).clone();
         if profile.proxy_command.is_none() {
             profile.timing.connect = profile.timing.connect.min(limit);
         }
-        Self {
-            profile: Arc::new(profile),
-            ..self.clone()
-        }
+        Self { profile: Arc::new(profile), ..self.clone() }
     }
 
-    /// The same host, which must accept the TCP connection within `limit`. A slow host does that at once, and keeps the
-    /// whole connect timeout for the key exchange.
+    /// The same host, which must accept the TCP connection within `limit`. A slow host does that at
+    /// once, and keeps the whole connect timeout for the key exchange.
     #[must_use]
     pub fn accepting_within(&self, limit: Duration) -> Self {
         let mut profile = (*self.profile).clone();
         profile.timing.accept = Some(limit);
-        Self {
-            profile: Arc::new(profile),
-            ..self.clone()
-        }
+        Self { profile: Arc::new(profile), ..self.clone() }
     }
 }
 
@@ -114,8 +109,8 @@ pub enum Identity {
         /// Socket of the agent, as in `SSH_AUTH_SOCK`.
         socket: PathBuf,
     },
-    /// Only those keys of an agent that a key file selects: a public key, a private key whose passphrase is not
-    /// configured, or a hardware key.
+    /// Only those keys of an agent that a key file selects: a public key, a private key whose
+    /// passphrase is not configured, or a hardware key.
     AgentSelection {
         /// Socket of the agent, as in `SSH_AUTH_SOCK`.
         socket: PathBuf,

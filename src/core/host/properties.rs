@@ -22,10 +22,7 @@ const ENCRYPTED_PEM: &str = include_str!("loopback/keys/ecdsa-aes128.pem");
 
 /// The verdict on [`KEY`].
 fn verdict(file: &str, host: &str, port: u16) -> Verdict {
-    let source = KnownHosts::Text {
-        name: "known_hosts".into(),
-        text: file.into(),
-    };
+    let source = KnownHosts::Text { name: "known_hosts".into(), text: file.into() };
     let keys = KnownKeys::read(&[source], host, port).expect("a text can be read");
     keys.check(&PublicKey::from_openssh(KEY).expect("a key"))
 }
@@ -107,11 +104,7 @@ fn a_private_key_survives_any_mix_of_mangled_line_breaks() {
             pem.extend([line, random.pick(&breaks)]);
         }
         pem.push_str(quote);
-        if random.flag() {
-            STANDARD.encode(pem)
-        } else {
-            pem
-        }
+        if random.flag() { STANDARD.encode(pem) } else { pem }
     };
     check(20, generate, |pem| {
         let repaired = private_key::decode(&pem, Some("invented")).expect("a key");

@@ -1,4 +1,5 @@
-//! A local command whose standard input and output carry an SSH connection, like OpenSSH's `ProxyCommand`.
+//! A local command whose standard input and output carry an SSH connection, like OpenSSH's
+//! `ProxyCommand`.
 
 use std::{
     io,
@@ -72,12 +73,7 @@ impl ProxyProcess {
                 tail.push(&buffer[..count]);
             }
         });
-        let process = Self {
-            host: host.to_owned(),
-            child,
-            errors,
-            reader,
-        };
+        let process = Self { host: host.to_owned(), child, errors, reader };
         Ok((process, tokio::io::join(stdout, stdin)))
     }
 
@@ -130,7 +126,8 @@ fn command_line(template: &str, host: &str, port: u16, user: &str) -> Result<Str
     })
 }
 
-/// Replaces `%%` with `%`, and every other token of `ssh_config(5)` with what `value` returns for its letter.
+/// Replaces `%%` with `%`, and every other token of `ssh_config(5)` with what `value` returns for
+/// its letter.
 pub fn expand_tokens(
     template: &str,
     value: impl Fn(char) -> Result<String, String>,

@@ -1,7 +1,7 @@
 //! Why a host did not start the helper, derived from its output and exit status.
 //!
-//! The only place that matches messages of sudo, shells and coreutils. They run with `LC_ALL=C`, and
-//! unrecognized output is shown verbatim.
+//! The only place that matches messages of sudo, shells and coreutils. They run with `LC_ALL=C`,
+//! and unrecognized output is shown verbatim.
 
 use std::fmt;
 
@@ -68,8 +68,9 @@ pub(crate) enum End {
     Closed,
 }
 
-/// The start of cloud-init's message for a disabled login (`DISABLE_USER_OPTS` in `cloudinit/ssh_util.py`). Its command
-/// then sleeps for 10 s and exits with code 142, which would read as a signal.
+/// The start of cloud-init's message for a disabled login (`DISABLE_USER_OPTS` in
+/// `cloudinit/ssh_util.py`). Its command then sleeps for 10 s and exits with code 142, which would
+/// read as a signal.
 const USE_OTHER_USER: &str = "Please login as the user \"";
 
 /// Whether `text` has cloud-init's message that `user` may not log in.
@@ -77,15 +78,16 @@ pub(crate) fn disables_login(text: &str, user: &str) -> bool {
     text.contains(USE_OTHER_USER) && text.contains(&format!("rather than the user \"{user}\""))
 }
 
-/// The user that this message recommends. cloud-init writes `NONE` if the image has no default user.
+/// The user that this message recommends. cloud-init writes `NONE` if the image has no default
+/// user.
 fn recommended_user(text: &str) -> Option<&str> {
     let (_, rest) = text.split_once(USE_OTHER_USER)?;
     let (name, _) = rest.split_once('"')?;
     (name != "NONE").then_some(name)
 }
 
-/// Whether executing or hashing the helper failed with `EPERM`, which is how a denial through fanotify(7) arrives. A
-/// `noexec` mount and `SELinux` give `EACCES`. `text` is in lower case.
+/// Whether executing or hashing the helper failed with `EPERM`, which is how a denial through
+/// fanotify(7) arrives. A `noexec` mount and `SELinux` give `EACCES`. `text` is in lower case.
 fn is_denied_by_allowlist(text: &str) -> bool {
     text.lines().any(|line| {
         let is_use = line.starts_with("etcd-node: ") && line.contains("/etcd-node: ");
@@ -111,22 +113,16 @@ impl Refusal {
         if is_denied_by_allowlist(&text) {
             return Self::NotAllowlisted;
         }
-        if has(&[
-            "etcd-node-fail-sum",
-            "unexpected end of file",
-            "not in gzip format",
-            "crc error",
-        ]) && !has(&["no space left", "disk quota exceeded"])
+        if has(&["etcd-node-fail-sum", "unexpected end of file", "not in gzip format", "crc error"])
+            && !has(&["no space left", "disk quota exceeded"])
         {
             return Self::Corrupt;
         }
         if !is_root {
-            if has(&[
-                "must have a tty to run sudo",
-                "a terminal is required to read the password",
-            ]) {
-                // sudo prints the second message when it may not read from stdin, which means that it needs a
-                // password.
+            if has(&["must have a tty to run sudo", "a terminal is required to read the password"])
+            {
+                // sudo prints the second message when it may not read from stdin, which means that
+                // it needs a password.
                 return if has(&["must have a tty"]) {
                     Self::SudoRequiresTty
                 } else {
@@ -215,7 +211,8 @@ impl Refusal {
         }
         match end {
             End::Signal | End::Exit(129..=192) => Self::Killed,
-            // nologin(8), false(1) and forced commands all exit without any shell error about the launch script.
+            // nologin(8), false(1) and forced commands all exit without any shell error about the
+            // launch script.
             End::Exit(0 | 1) if !has(&["sh:", "sh ", "syntax", "etcd-node"]) => Self::NoShell,
             End::Exit(_)
                 if has(&[
@@ -272,7 +269,8 @@ impl Refusal {
         match self {
             Self::LoginDisabled => match recommended_user(output) {
                 Some(other) => format!(
-                    "set user = \"{other}\" in the ssh block of the provider or in the node (for a command: --user {other}). The provider then uses sudo."
+                    "set user = \"{other}\" in the ssh block of the provider or in the node (for \
+                     a command: --user {other}). The provider then uses sudo."
                 ),
                 None => format!(
                     "set user to an account on {host} that may use sudo, instead of {user}."
@@ -280,26 +278,36 @@ impl Refusal {
             },
             Self::Booting => format!("try again when {host} has finished booting."),
             Self::SudoPasswordNeeded => format!(
-                "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) NOPASSWD: ALL\" into /etc/sudoers.d/ on {host}."
+                "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) \
+                 NOPASSWD: ALL\" into /etc/sudoers.d/ on {host}."
             ),
             Self::SudoPasswordWrong => {
                 format!("correct the sudo password of {user} in the configuration.")
             }
             Self::SudoNotAllowed => format!(
-                "put \"{user} ALL=(root) NOPASSWD: ALL\" into a file in /etc/sudoers.d/ on {host} (visudo -f), or log in as root."
+                "put \"{user} ALL=(root) NOPASSWD: ALL\" into a file in /etc/sudoers.d/ on {host} \
+                 (visudo -f), or log in as root."
             ),
             Self::SudoRequiresTty => format!(
-                "put \"Defaults:{user} !requiretty\" into a file in /etc/sudoers.d/ on {host} (visudo -f)."
+                "put \"Defaults:{user} !requiretty\" into a file in /etc/sudoers.d/ on {host} \
+                 (visudo -f)."
             ),
             Self::SudoMissing => format!("install sudo on {host}, or log in as root."),
             Self::SudoBroken => format!(
-                "repair sudo on {host}: it must be owned by root with the setuid bit, on a file system without nosuid, and its sudoers files must be valid (visudo -c)."
+                "repair sudo on {host}: it must be owned by root with the setuid bit, on a file \
+                 system without nosuid, and its sudoers files must be valid (visudo -c)."
             ),
             Self::Noexec => format!(
-                "mount the file system of /opt on {host} without noexec; if it is not noexec, remove the NOEXEC tag from the sudoers line of {user}, and check that no security module forbids it."
+                "mount the file system of /opt on {host} without noexec; if it is not noexec, \
+                 remove the NOEXEC tag from the sudoers line of {user}, and check that no \
+                 security module forbids it."
             ),
             Self::NotAllowlisted => format!(
-                "if {host} runs fapolicyd, put \"allow perm=any all : dir=/opt/etcd-node/,/opt/etcd/,/opt/step/,/opt/step-ca/\" into /etc/fapolicyd/rules.d/35-etcd.rules there, and run `systemctl restart fapolicyd`. Otherwise, allow these directories in the security software of the host."
+                "if {host} runs fapolicyd, put \"allow perm=any all : \
+                 dir=/opt/etcd-node/,/opt/etcd/,/opt/step/,/opt/step-ca/\" into \
+                 /etc/fapolicyd/rules.d/35-etcd.rules there, and run `systemctl restart \
+                 fapolicyd`. Otherwise, allow these directories in the security software of the \
+                 host."
             ),
             Self::ReadOnly => {
                 format!("make /opt on {host} writable; the helper is kept in /opt/etcd-node.")
@@ -311,28 +319,31 @@ impl Refusal {
             Self::Corrupt => {
                 "try again. If it fails again, the data is being corrupted in transit.".to_owned()
             }
-            Self::WrongArchitecture => {
-                "use a build of the provider whose helper is for the architecture of the host."
-                    .to_owned()
-            }
+            Self::WrongArchitecture => "use a build of the provider whose helper is for the \
+                                        architecture of the host."
+                .to_owned(),
             Self::NoShell => format!(
-                "give {user} a login shell on {host}, and check that the key has no forced command (command= in authorized_keys, ForceCommand in sshd_config)."
+                "give {user} a login shell on {host}, and check that the key has no forced \
+                 command (command= in authorized_keys, ForceCommand in sshd_config)."
             ),
             Self::StrangeShell => {
                 format!("give {user} a POSIX shell, csh or fish as login shell on {host}.")
             }
             Self::ExecRefused => format!(
-                "check that sshd on {host} lets {user} run commands (ForceCommand, restrict, no-session options)."
+                "check that sshd on {host} lets {user} run commands (ForceCommand, restrict, \
+                 no-session options)."
             ),
             Self::Killed => format!("check the journal of {host}; it may be out of memory."),
             Self::Silent => format!(
                 "check the load of {host}, and whether a login script of {user} waits for input."
             ),
             Self::AskedAgain => format!(
-                "check what {host} runs when {user} logs in. The launch script requests the helper only once, so another program is answering."
+                "check what {host} runs when {user} logs in. The launch script requests the \
+                 helper only once, so another program is answering."
             ),
             Self::Chatty => format!(
-                "the login scripts of {user} on {host} print too much in a non-interactive session; make them silent without a terminal."
+                "the login scripts of {user} on {host} print too much in a non-interactive \
+                 session; make them silent without a terminal."
             ),
             Self::Unknown => {
                 format!("run `ssh {user}@{host} sudo -n true` by hand and check its output.")

@@ -1,6 +1,8 @@
-//! Lets hosts fetch the helper from the first host that received it, so that it crosses the controller's link once.
+//! Lets hosts fetch the helper from the first host that received it, so that it crosses the
+//! controller's link once.
 //!
-//! That host is not trusted: the launch script verifies what it fetches, and requests an upload if anything fails.
+//! That host is not trusted: the launch script verifies what it fetches, and requests an upload if
+//! anything fails.
 
 use std::{
     collections::HashMap,
@@ -37,25 +39,20 @@ pub(crate) struct Relay {
     /// The address at which other hosts reach a host, by its SSH host and port.
     addresses: Mutex<HashMap<(String, u16), IpAddr>>,
     slots: Mutex<HashMap<Architecture, Slot>>,
-    /// Set once a fetch has failed. The cause, such as a firewall, would delay every further host too.
+    /// Set once a fetch has failed. The cause, such as a firewall, would delay every further host
+    /// too.
     has_failed: AtomicBool,
 }
 
 impl Relay {
     pub(crate) fn add(&self, target: &Target, address: IpAddr) {
-        let mut addresses = self
-            .addresses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         addresses.insert((target.host.clone(), target.port), address);
     }
 
     /// The state of one connection attempt.
     pub(crate) fn participant(&self, target: &Target) -> Participant<'_> {
-        let addresses = self
-            .addresses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         Participant {
             relay: self,
             address: addresses.get(&(target.host.clone(), target.port)).copied(),
@@ -104,17 +101,13 @@ impl Participant<'_> {
         let (Some(address), Some(mut slot)) = (self.address, self.first_upload) else {
             return;
         };
-        let request = ShareHelperRequest {
-            address: address.to_string(),
-        };
+        let request = ShareHelperRequest { address: address.to_string() };
         let call = node.call_within(OFFER_LIMIT, "ShareHelper", |mut client| async move {
             client.share_helper(request).await
         });
         match call.await {
             Ok(response) => {
-                *slot = response
-                    .shared
-                    .and_then(|shared| Offer::parse(shared, address));
+                *slot = response.shared.and_then(|shared| Offer::parse(shared, address));
             }
             Err(error) => warn!(host, %error, "the host cannot offer the helper to other hosts"),
         }
@@ -129,15 +122,13 @@ pub(crate) struct Offer {
 }
 
 impl Offer {
-    /// The values reach a root shell on other hosts, so only the port and a hexadecimal token are taken from the response.
+    /// The values reach a root shell on other hosts, so only the port and a hexadecimal token are
+    /// taken from the response.
     fn parse(shared: SharedArchive, address: IpAddr) -> Option<Self> {
         let port = shared.address.parse::<SocketAddr>().ok()?.port();
         let token = shared.token;
         let is_token = token.len() == 32 && token.bytes().all(|byte| byte.is_ascii_hexdigit());
-        is_token.then_some(Self {
-            address: SocketAddr::new(address, port),
-            token,
-        })
+        is_token.then_some(Self { address: SocketAddr::new(address, port), token })
     }
 
     /// The line that makes the launch script fetch a helper of this size.
@@ -156,10 +147,7 @@ mod tests {
     const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
 
     fn offer(address: &str, token: &str) -> Option<Offer> {
-        let shared = SharedArchive {
-            address: address.to_owned(),
-            token: token.to_owned(),
-        };
+        let shared = SharedArchive { address: address.to_owned(), token: token.to_owned() };
         Offer::parse(shared, ADDRESS)
     }
 

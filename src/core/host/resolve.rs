@@ -32,10 +32,7 @@ impl Resolver {
             .await
             .map_err(Arc::new)?;
         let found = resolver.lookup_ip(host).await.map_err(Arc::new)?;
-        Ok(found
-            .iter()
-            .map(|address| SocketAddr::new(address, port))
-            .collect())
+        Ok(found.iter().map(|address| SocketAddr::new(address, port)).collect())
     }
 }
 
@@ -48,10 +45,7 @@ mod tests {
         let resolver = Resolver::default();
         for host in ["127.0.0.1", "localhost", "::1", "[::1]"] {
             let found = resolver.addresses(host, 22).await.expect("an address");
-            assert!(
-                found.iter().all(|address| address.ip().is_loopback()),
-                "{host}: {found:?}"
-            );
+            assert!(found.iter().all(|address| address.ip().is_loopback()), "{host}: {found:?}");
             assert!(!found.is_empty(), "{host}");
         }
     }

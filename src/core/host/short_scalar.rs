@@ -1,7 +1,7 @@
 //! P-256 keys in OpenSSH's format whose private scalar is shorter than 32 bytes.
 //!
-//! OpenSSH writes the scalar without leading zeros, so 1 key in 512 has a short one. ssh-key 0.7.0-rc.11
-//! rejects those (`MIN_SIZE` in `private/ecdsa.rs`).
+//! OpenSSH writes the scalar without leading zeros, so 1 key in 512 has a short one. ssh-key
+//! 0.7.0-rc.11 rejects those (`MIN_SIZE` in `private/ecdsa.rs`).
 
 use russh::keys::{
     PrivateKey,
@@ -12,7 +12,8 @@ use zeroize::Zeroizing;
 
 const SCALAR_BYTES: u8 = 32;
 
-/// Decodes such a key file (OpenSSH's `PROTOCOL.key`). Returns `None` for any other, or a wrong passphrase.
+/// Decodes such a key file (OpenSSH's `PROTOCOL.key`). Returns `None` for any other, or a wrong
+/// passphrase.
 pub(crate) fn decode(file: &[u8], passphrase: Option<&str>) -> Option<PrivateKey> {
     let mut rest = file.strip_prefix(b"openssh-key-v1\0")?;
     let cipher = Cipher::decode(&mut rest).ok()?;
@@ -28,7 +29,8 @@ pub(crate) fn decode(file: &[u8], passphrase: Option<&str>) -> Option<PrivateKey
         let tag = tag.try_into().ok();
         cipher.decrypt(&key, &iv, &mut section, tag).ok()?;
     }
-    // Two check numbers precede a copy of the public key, which proves the passphrase as well as they do.
+    // Two check numbers precede a copy of the public key, which proves the passphrase as well as
+    // they do.
     let (scalar, _) = split_field(section.get(8..)?.strip_prefix(public)?)?;
     let zeros = usize::from(SCALAR_BYTES).checked_sub(scalar.len());
     let zeros = vec![0; zeros.filter(|count| *count > 0)?];

@@ -36,8 +36,8 @@ impl Tail {
 /// The maximum length of a string in a response, in bytes. A path has up to 4096 (`PATH_MAX`).
 const LONGEST: usize = 4096;
 
-/// Joins the lines of `text` with " / ", and removes control characters and `secrets`. Also redacts the value after a
-/// word such as "password" and a colon or an equals sign.
+/// Joins the lines of `text` with " / ", and removes control characters and `secrets`. Also redacts
+/// the value after a word such as "password" and a colon or an equals sign.
 pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
     let mut text = text.to_owned();
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
@@ -45,14 +45,12 @@ pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
     }
     let joined = in_one_line(&text, redact);
     let surplus = joined.len().saturating_sub(SHOWN_BYTES);
-    let start = (surplus..joined.len())
-        .find(|at| joined.is_char_boundary(*at))
-        .unwrap_or(0);
+    let start = (surplus..joined.len()).find(|at| joined.is_char_boundary(*at)).unwrap_or(0);
     joined[start..].to_owned()
 }
 
-/// `text` as one line of bounded length without control characters. Returns `None` if it needs no change, which is
-/// the usual case.
+/// `text` as one line of bounded length without control characters. Returns `None` if it needs no
+/// change, which is the usual case.
 pub(crate) fn plain(text: &str) -> Option<String> {
     if text.len() <= LONGEST && !text.contains(is_control) {
         return None;
@@ -70,7 +68,8 @@ pub fn shown(text: &str) -> String {
     plain(text).unwrap_or_else(|| text.to_owned())
 }
 
-/// Replaces a line break in text from a host, so that no host can print a line that passes for a diagnostic.
+/// Replaces a line break in text from a host, so that no host can print a line that passes for a
+/// diagnostic.
 const LINE_SEPARATOR: &str = " / ";
 
 /// The lines of a text from a host, whose line breaks were replaced when it was received.
@@ -78,7 +77,8 @@ pub fn lines(text: &str) -> Vec<&str> {
     text.split(LINE_SEPARATOR).collect()
 }
 
-/// Formats a log excerpt from a host with each entry on its own indented line, starting with a line break.
+/// Formats a log excerpt from a host with each entry on its own indented line, starting with a line
+/// break.
 pub fn indented(excerpt: &str) -> String {
     format!("\n  {}", shown(excerpt).replace(LINE_SEPARATOR, "\n  "))
 }
@@ -92,12 +92,14 @@ fn in_one_line(text: &str, line: impl Fn(&str) -> String) -> String {
     lines.join(LINE_SEPARATOR)
 }
 
-/// Whether a character is invisible, or moves, colours or reverses the surrounding text on a terminal.
+/// Whether a character is invisible, or moves, colours or reverses the surrounding text on a
+/// terminal.
 fn is_control(character: char) -> bool {
     character.is_control()
         || matches!(character,
             '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
+            | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}'
+            | '\u{e0000}'..='\u{e007f}')
 }
 
 fn redact(line: &str) -> String {
@@ -129,7 +131,8 @@ mod tests {
 
     #[test]
     fn output_is_shown_in_one_line_without_secrets() {
-        let text = "welcome\x1b[0m\r\n\nmy password is: hunter2\nsudo: a password is required\ntoken=abc\nxhunter3x\n";
+        let text = "welcome\x1b[0m\r\n\nmy password is: hunter2\nsudo: a password is \
+                    required\ntoken=abc\nxhunter3x\n";
         let shown = printable(text, &["hunter3"]);
         assert_eq!(
             shown,
@@ -152,9 +155,6 @@ mod tests {
         tail.push("ä".repeat(SHOWN_BYTES).as_bytes());
         tail.push(b"the end");
         let shown = tail.printable();
-        assert!(
-            shown.len() <= SHOWN_BYTES + 2 && shown.ends_with("the end"),
-            "{shown}"
-        );
+        assert!(shown.len() <= SHOWN_BYTES + 2 && shown.ends_with("the end"), "{shown}");
     }
 }

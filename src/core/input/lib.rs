@@ -1,8 +1,9 @@
 //! Reads files with limits on their size and on the time to wait for them.
 //!
-//! A path from a user or on a host can name a disk image, `/dev/zero` or a pipe without a writer. Pipes and devices are
-//! not refused outright, because `/dev/null`, `/dev/stdin` and `<(command)` are legitimate inputs. Errors do not name the
-//! path; callers add it. `docs/guides/limits.md` states the limits for users.
+//! A path from a user or on a host can name a disk image, `/dev/zero` or a pipe without a writer.
+//! Pipes and devices are not refused outright, because `/dev/null`, `/dev/stdin` and `<(command)`
+//! are legitimate inputs. Errors do not name the path; callers add it. `docs/guides/limits.md`
+//! states the limits for users.
 
 use std::{
     fs::{self, File},
@@ -28,7 +29,8 @@ const OPEN_SECONDS: u64 = 5;
 /// How long the writer of a pipe may take. It can be a command that downloads a state.
 const READ_SECONDS: u64 = 300;
 
-/// Like [`fs::read`], but fails for more than `max_bytes`, and for a pipe or device that does not deliver in time.
+/// Like [`fs::read`], but fails for more than `max_bytes`, and for a pipe or device that does not
+/// deliver in time.
 pub fn read(path: impl AsRef<Path>, max_bytes: u64) -> io::Result<Vec<u8>> {
     let path = path.as_ref();
     if fs::metadata(path)?.is_file() {
@@ -88,8 +90,8 @@ fn read_into(stream: impl Read, mut bytes: Vec<u8>, max_bytes: u64) -> io::Resul
     Ok(bytes)
 }
 
-/// Reads in a thread, because neither opening nor reading a pipe has a timeout. After a timeout, the thread remains
-/// blocked until the pipe is closed or the process exits.
+/// Reads in a thread, because neither opening nor reading a pipe has a timeout. After a timeout,
+/// the thread remains blocked until the pipe is closed or the process exits.
 fn read_special(
     path: &Path,
     max_bytes: u64,
@@ -112,9 +114,7 @@ fn read_special(
     opened
         .recv_timeout(open_timeout)
         .map_err(|_| timed_out("no process opened for writing", open_timeout))?;
-    content
-        .recv_timeout(read_timeout)
-        .map_err(|_| timed_out("did not end", read_timeout))?
+    content.recv_timeout(read_timeout).map_err(|_| timed_out("did not end", read_timeout))?
 }
 
 fn shown(bytes: u64) -> String {
@@ -132,10 +132,7 @@ mod tests {
     use super::*;
 
     fn outcome(result: io::Result<Vec<u8>>) -> String {
-        result.map_or_else(
-            |error| error.to_string(),
-            |bytes| format!("{} bytes", bytes.len()),
-        )
+        result.map_or_else(|error| error.to_string(), |bytes| format!("{} bytes", bytes.len()))
     }
 
     #[expect(clippy::disallowed_methods, reason = "these tests have no runtime")]
@@ -157,10 +154,7 @@ mod tests {
         );
         assert!(open(file.path(), 3).is_ok() && open(file.path(), 2).is_err());
         assert_eq!(outcome(read_stream(&b"abc"[..], 3)), "3 bytes");
-        assert_eq!(
-            outcome(read_stream(&b"abc"[..], 2)),
-            "its size exceeds the limit of 2 bytes"
-        );
+        assert_eq!(outcome(read_stream(&b"abc"[..], 2)), "its size exceeds the limit of 2 bytes");
     }
 
     #[test]

@@ -56,7 +56,8 @@ impl<T> Attr<T> {
         self.known().map(Deref::deref)
     }
 
-    /// An attribute of this object. It is null if the object is null, and unknown if the object is unknown.
+    /// An attribute of this object. It is null if the object is null, and unknown if the object is
+    /// unknown.
     pub fn member<U: Clone>(&self, select: impl FnOnce(&T) -> &Attr<U>) -> Attr<U> {
         match self {
             Self::Null => Attr::Null,
@@ -78,7 +79,8 @@ impl<T: Clone> Attr<T> {
         (!self.is_unknown()).then(|| self.cloned())
     }
 
-    /// The value if it is known, and otherwise the type's default. That of a model has only null attributes.
+    /// The value if it is known, and otherwise the type's default. That of a model has only null
+    /// attributes.
     pub fn or_default(&self) -> T
     where
         T: Default,
@@ -126,9 +128,7 @@ impl<T> Map<T> {
         T: Clone,
     {
         let entries = self.entries();
-        entries
-            .map(|(key, element)| (key.clone(), element.clone()))
-            .collect()
+        entries.map(|(key, element)| (key.clone(), element.clone())).collect()
     }
 }
 

@@ -60,11 +60,7 @@ pub trait Blocks {
         if !description.is_empty() {
             description.clone_into(&mut block.description);
         }
-        NestedBlock {
-            name,
-            nesting: Self::NESTING,
-            block,
-        }
+        NestedBlock { name, nesting: Self::NESTING, block }
     }
 }
 
@@ -164,7 +160,8 @@ impl Data for Number {
     }
 }
 
-/// A fractional or out-of-range number is an error, because treating it as unset would silently select the default.
+/// A fractional or out-of-range number is an error, because treating it as unset would silently
+/// select the default.
 impl Data for i64 {
     fn ty() -> Type {
         Type::Number

@@ -87,23 +87,17 @@ fn read(json: &RawValue, ty: &Type, location: &str) -> Result<Value, String> {
         Type::Object(Object { members, .. }) => {
             let found = parse::<BTreeMap<String, &RawValue>>(json).ok_or_else(wrong)?;
             let value = |(name, ty): (&String, &Type)| {
-                let value = found.get(name).map_or(Ok(Value::Null), |json| {
-                    read(json, ty, &format!("{location}.{name}"))
-                });
+                let value = found
+                    .get(name)
+                    .map_or(Ok(Value::Null), |json| read(json, ty, &format!("{location}.{name}")));
                 Ok((name.clone(), value?))
             };
-            members
-                .iter()
-                .map(value)
-                .collect::<Result<_, String>>()
-                .map(Value::Map)
+            members.iter().map(value).collect::<Result<_, String>>().map(Value::Map)
         }
         Type::Dynamic => {
             let typed: Typed<'_> = parse(json).ok_or_else(wrong)?;
             let ty = Type::from_json(&typed.ty).map_err(|_| wrong())?;
-            let value = typed
-                .value
-                .map_or(Ok(Value::Null), |value| read(value, &ty, location))?;
+            let value = typed.value.map_or(Ok(Value::Null), |value| read(value, &ty, location))?;
             Ok(match ty {
                 Type::Dynamic => value,
                 ty => Value::Dynamic(Box::new((ty, value))),
@@ -138,10 +132,9 @@ pub fn to_json(value: &Value) -> Json {
             .unwrap_or_else(|| Json::String(number.as_str().to_owned())),
         Value::String(text) => Json::String(text.clone()),
         Value::List(elements) => elements.iter().map(to_json).collect(),
-        Value::Map(members) => members
-            .iter()
-            .map(|(name, value)| (name.clone(), to_json(value)))
-            .collect(),
+        Value::Map(members) => {
+            members.iter().map(|(name, value)| (name.clone(), to_json(value))).collect()
+        }
         Value::Dynamic(inner) => {
             serde_json::json!({ "type": inner.0.to_json(), "value": to_json(&inner.1) })
         }
@@ -174,13 +167,7 @@ mod tests {
         let text = "[9007199254740993.5, 18446744073709551617, 1e3, 0.1, \"7\"]";
         let ty = Type::list(Type::Number);
         let value = from_slice(text.as_bytes(), &ty).expect("a value");
-        let numbers = [
-            "9007199254740993.5",
-            "18446744073709551617",
-            "1000",
-            "0.1",
-            "7",
-        ];
+        let numbers = ["9007199254740993.5", "18446744073709551617", "1000", "0.1", "7"];
         let expected = numbers.map(|text| Value::Number(Number::parse(text).expect("a number")));
         assert_eq!(value, Value::List(expected.to_vec()));
         assert_eq!(from_json(&to_json(&value), &ty), Ok(value));
@@ -200,24 +187,15 @@ mod tests {
         assert_eq!(read("22", Type::String), Ok(Value::string("22")));
         assert_eq!(read("true", Type::String), Ok(Value::string("true")));
         assert_eq!(read("\"true\"", Type::Bool), Ok(Value::Bool(true)));
-        assert_eq!(
-            read(r#""e\u0301""#, Type::String),
-            Ok(Value::string("\u{e9}"))
-        );
+        assert_eq!(read(r#""e\u0301""#, Type::String), Ok(Value::string("\u{e9}")));
     }
 
     #[test]
     fn a_type_mismatch_names_its_path() {
         let ty = Type::object([("nodes", Type::list(Type::object([("port", Type::Number)])))]);
         let json = serde_json::json!({ "nodes": [{ "port": true }], "gone": 1 });
-        assert_eq!(
-            from_json(&json, &ty),
-            Err("nodes[0].port is not a number".to_owned())
-        );
-        assert_eq!(
-            from_slice(b"[]", &Type::Bool),
-            Err("the value is not a bool".to_owned())
-        );
+        assert_eq!(from_json(&json, &ty), Err("nodes[0].port is not a number".to_owned()));
+        assert_eq!(from_slice(b"[]", &Type::Bool), Err("the value is not a bool".to_owned()));
         assert!(from_slice(b"{\"a\":", &Type::Dynamic).is_err());
     }
 }

@@ -1,4 +1,5 @@
-//! Terraform's values and schemas, the typed [`Model`] that a resource declares, and the [`Problem`] that reaches a user.
+//! Terraform's values and schemas, the typed [`Model`] that a resource declares, and the
+//! [`Problem`] that reaches a user.
 //!
 //! The crate is pure, so planners use it too. Only the plugin knows the wire format.
 

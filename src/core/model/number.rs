@@ -196,9 +196,7 @@ mod tests {
 
     #[test]
     fn numbers_are_ordered_by_size() {
-        let sorted = [
-            "-10", "-9.5", "-9", "0", "0.1", "0.15", "0.2", "9", "10", "1e30",
-        ];
+        let sorted = ["-10", "-9.5", "-9", "0", "0.1", "0.15", "0.2", "9", "10", "1e30"];
         for pair in sorted.windows(2) {
             assert!(number(pair[0]) < number(pair[1]), "{pair:?}");
         }
@@ -211,10 +209,7 @@ mod tests {
         assert_eq!(taken(-0.0).as_deref(), Some("0"));
         assert_eq!(taken(1e22).as_deref(), Some("10000000000000000000000"));
         // The shortest form would be 9223372036854776000, which is a different integer.
-        assert_eq!(
-            taken(9_223_372_036_854_775_808.0).as_deref(),
-            Some("9223372036854775808")
-        );
+        assert_eq!(taken(9_223_372_036_854_775_808.0).as_deref(), Some("9223372036854775808"));
         assert_eq!(taken(f64::INFINITY), None);
         assert_eq!(taken(f64::NAN), None);
         assert!(taken(f64::MAX).is_some() && taken(5e-324).is_some());

@@ -9,11 +9,12 @@ use crate::{
     value::Value,
 };
 
-/// A struct with one field per attribute. `#[derive(Model)]` generates its schema, its decoding and encoding, and an
-/// [`AttributeName`] constant per field, such as `Config::CLIENT_PORT`, at which problems point.
+/// A struct with one field per attribute. `#[derive(Model)]` generates its schema, its decoding and
+/// encoding, and an [`AttributeName`] constant per field, such as `Config::CLIENT_PORT`, at which
+/// problems point.
 ///
-/// Doc comments become the descriptions in the schema and in the reference pages. A field is a required attribute unless
-/// `#[tf(...)]` says otherwise:
+/// Doc comments become the descriptions in the schema and in the reference pages. A field is a
+/// required attribute unless `#[tf(...)]` says otherwise:
 ///
 /// | Option | Meaning |
 /// |---|---|
@@ -27,7 +28,8 @@ use crate::{
 ///
 /// The default of a model has only null attributes.
 pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
-    /// The first attribute. A problem with a whole block points at it, because Core cannot find the line of a block.
+    /// The first attribute. A problem with a whole block points at it, because Core cannot find the
+    /// line of a block.
     const FIRST: &'static str;
 
     fn block() -> Block;
@@ -44,10 +46,7 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
     fn mark_computed_unknown(&mut self);
 
     fn schema() -> Schema {
-        Schema {
-            version: 0,
-            block: Self::block(),
-        }
+        Schema { version: 0, block: Self::block() }
     }
 
     /// Decodes a value that has been validated before.
@@ -55,7 +54,8 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
         Self::from_value(value, &mut Problems::default())
     }
 
-    /// Changes a value of a larger model, of which this one declares a part. Attributes that the value lacks stay absent.
+    /// Changes a value of a larger model, of which this one declares a part. Attributes that the
+    /// value lacks stay absent.
     fn edit(value: &mut Value, change: impl FnOnce(&mut Self)) {
         let mut part = Self::of(value);
         let before = part.to_value();

@@ -111,8 +111,9 @@ impl Path {
         self.0.iter().map(text).collect::<Vec<_>>().join(".")
     }
 
-    /// The nearest path whose line Core can find: that of an attribute, also in a block, or of an entry of a map. With a
-    /// deeper path, or with that of a block, Core points at the whole resource.
+    /// The nearest path whose line Core can find: that of an attribute, also in a block, or of an
+    /// entry of a map. With a deeper path, or with that of a block, Core points at the whole
+    /// resource.
     #[must_use]
     pub fn in_source(mut self) -> Self {
         let is_key = |segment: &Segment| matches!(segment, Segment::Key(_));
@@ -120,9 +121,7 @@ impl Path {
             self.0.truncate(position + 1);
         }
         match self.0.last() {
-            Some(Segment::Attribute(AttributeName {
-                first: Some(first), ..
-            })) => {
+            Some(Segment::Attribute(AttributeName { first: Some(first), .. })) => {
                 let first = AttributeName::new(first);
                 self.member(first)
             }

@@ -22,7 +22,8 @@ pub enum Severity {
     Warning,
 }
 
-/// The problems of one operation, in the order in which they were found. Validation does not stop at the first.
+/// The problems of one operation, in the order in which they were found. Validation does not stop
+/// at the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems(pub Vec<Problem>);
 
@@ -38,13 +39,11 @@ impl Problem {
     }
 
     pub fn warning(summary: impl Into<String>, cause: impl Into<String>) -> Self {
-        Self {
-            severity: Severity::Warning,
-            ..Self::error(summary, cause)
-        }
+        Self { severity: Severity::Warning, ..Self::error(summary, cause) }
     }
 
-    /// Why an operation must stop, as a lowercase fragment. The caller knows the operation, and adds the summary.
+    /// Why an operation must stop, as a lowercase fragment. The caller knows the operation, and
+    /// adds the summary.
     pub fn refusal(cause: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::error("", cause).with_hint(hint)
     }
@@ -68,11 +67,7 @@ impl Problem {
 
     /// Appends a line to the end of the detail.
     pub fn add_line(&mut self, line: &str) {
-        let last = if self.hint.is_empty() {
-            &mut self.cause
-        } else {
-            &mut self.hint
-        };
+        let last = if self.hint.is_empty() { &mut self.cause } else { &mut self.hint };
         *last = format!("{last}\n{line}");
     }
 
@@ -141,10 +136,12 @@ impl Problems {
     /// Adds the problems of a nested block, prefixing their paths with `block`.
     pub fn extend_in(&mut self, block: impl Into<Path>, found: Self) {
         let block = block.into();
-        self.0.extend(found.0.into_iter().map(|problem| Problem {
-            path: block.clone().member(problem.path),
-            ..problem
-        }));
+        self.0.extend(
+            found
+                .0
+                .into_iter()
+                .map(|problem| Problem { path: block.clone().member(problem.path), ..problem }),
+        );
     }
 
     /// Drops the problems at these attributes, which have already been reported in another way.

@@ -75,10 +75,7 @@ impl Attribute {
         Self::new(name, ty, Mode::Optional, description)
     }
 
-    #[allow(
-        clippy::needless_pass_by_value,
-        reason = "all constructors have the same signature"
-    )]
+    #[allow(clippy::needless_pass_by_value, reason = "all constructors have the same signature")]
     pub fn computed(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, without_optional(&ty), Mode::Computed, description)
     }
@@ -102,16 +99,11 @@ impl Attribute {
         self
     }
 
-    /// Appends a list of an object's attributes to the description, because protocol 5 has no descriptions inside a type.
+    /// Appends a list of an object's attributes to the description, because protocol 5 has no
+    /// descriptions inside a type.
     #[must_use]
     pub fn with_members(mut self, members: &[Self]) -> Self {
-        for Self {
-            name,
-            ty,
-            description,
-            ..
-        } in members
-        {
+        for Self { name, ty, description, .. } in members {
             let description = description.replace('\n', "\n  ");
             let _ = write!(self.description, "\n- `{name}` ({ty}): {description}");
         }
@@ -125,10 +117,7 @@ impl Attribute {
 
 impl Block {
     pub fn new(description: &str) -> Self {
-        Self {
-            description: description.to_owned(),
-            ..Self::default()
-        }
+        Self { description: description.to_owned(), ..Self::default() }
     }
 
     /// Adds the attributes and blocks of another block.
@@ -146,29 +135,18 @@ impl Block {
     /// Changes the declaration of an attribute that several resources share.
     #[must_use]
     pub fn adjust(mut self, name: AttributeName, change: impl FnOnce(&mut Attribute)) -> Self {
-        let attribute = self
-            .attributes
-            .iter_mut()
-            .find(|one| one.name == name.as_str());
+        let attribute = self.attributes.iter_mut().find(|one| one.name == name.as_str());
         change(attribute.expect("the name is one of this block's model"));
         self
     }
 
-    /// The type of an object with these attributes, of which a configuration may omit the optional ones.
+    /// The type of an object with these attributes, of which a configuration may omit the optional
+    /// ones.
     pub fn object(self) -> Type {
-        let optional = self
-            .attributes
-            .iter()
-            .filter(|one| one.mode == Mode::Optional);
+        let optional = self.attributes.iter().filter(|one| one.mode == Mode::Optional);
         let optional = optional.map(|one| one.name.to_owned()).collect();
-        let members = self
-            .attributes
-            .into_iter()
-            .map(|one| (one.name.to_owned(), one.ty));
-        Type::Object(Object {
-            members: members.collect(),
-            optional,
-        })
+        let members = self.attributes.into_iter().map(|one| (one.name.to_owned(), one.ty));
+        Type::Object(Object { members: members.collect(), optional })
     }
 
     /// The type of the block's value: an object with every attribute and block.
@@ -193,9 +171,7 @@ impl Block {
     }
 
     pub fn attribute(&self, name: &str) -> Option<&Attribute> {
-        self.attributes
-            .iter()
-            .find(|attribute| attribute.name == name)
+        self.attributes.iter().find(|attribute| attribute.name == name)
     }
 
     /// The paths of the write-only attributes that are set.
@@ -272,11 +248,7 @@ impl NestedBlock {
         Self {
             name,
             nesting: Nesting::Single,
-            block: Block {
-                description: description.to_owned(),
-                attributes,
-                blocks: Vec::new(),
-            },
+            block: Block { description: description.to_owned(), attributes, blocks: Vec::new() },
         }
     }
 }
@@ -304,11 +276,7 @@ fn check(block: &Block, location: &str, problems: &mut Vec<String>) {
         "_",
     ];
     let mut names = std::collections::BTreeSet::new();
-    let all = block
-        .attributes
-        .iter()
-        .map(|a| a.name)
-        .chain(block.blocks.iter().map(|b| b.name));
+    let all = block.attributes.iter().map(|a| a.name).chain(block.blocks.iter().map(|b| b.name));
     for name in all {
         if !names.insert(name) {
             problems.push(format!("{location}{name} is defined twice"));
@@ -323,18 +291,11 @@ fn check(block: &Block, location: &str, problems: &mut Vec<String>) {
     }
     for attribute in &block.attributes {
         if attribute.write_only && attribute.is_computed() {
-            problems.push(format!(
-                "{location}{} is write-only and computed",
-                attribute.name
-            ));
+            problems.push(format!("{location}{} is write-only and computed", attribute.name));
         }
     }
     for nested in &block.blocks {
-        check(
-            &nested.block,
-            &format!("{location}{}.", nested.name),
-            problems,
-        );
+        check(&nested.block, &format!("{location}{}.", nested.name), problems);
     }
 }
 

@@ -52,15 +52,8 @@ struct Report {
 #[test]
 fn derives_the_schema_from_fields_and_doc_comments() {
     let block = Thing::block();
-    assert_eq!(
-        block.description,
-        "Manages a thing.\n\nIt has parts:\n- one, wrapped"
-    );
-    let modes: Vec<_> = block
-        .attributes
-        .iter()
-        .map(|one| (one.name, one.mode))
-        .collect();
+    assert_eq!(block.description, "Manages a thing.\n\nIt has parts:\n- one, wrapped");
+    let modes: Vec<_> = block.attributes.iter().map(|one| (one.name, one.mode)).collect();
     assert_eq!(
         modes,
         [
@@ -110,11 +103,8 @@ fn null_and_unknown_values_survive_a_round_trip() {
 
 #[test]
 fn lists_only_the_unknown_arguments_that_steps_need() {
-    let mut thing = Thing {
-        password: Attr::unknown(),
-        backup: Attr::unknown(),
-        ..Thing::default()
-    };
+    let mut thing =
+        Thing { password: Attr::unknown(), backup: Attr::unknown(), ..Thing::default() };
     thing.mark_computed_unknown();
     assert!(thing.former.is_unknown() && thing.report.status.is_unknown());
     assert_eq!(thing.unknown_inputs(), []);
@@ -133,15 +123,14 @@ fn reports_every_number_that_is_not_whole() {
     ]);
     let mut problems = Problems::default();
     Thing::from_value(&value, &mut problems);
-    let lines: Vec<String> = problems
-        .iter()
-        .map(|one| format!("{}: {}", one.path, one.cause))
-        .collect();
+    let lines: Vec<String> =
+        problems.iter().map(|one| format!("{}: {}", one.path, one.cause)).collect();
     assert_eq!(
         lines,
         [
             "ports[1]: The value must be a whole number, but 1.5 has a fractional part.",
-            "places[\"a\"].port: The value must be a whole number, but 99999999999999999999 is out of range.",
+            "places[\"a\"].port: The value must be a whole number, but 99999999999999999999 is \
+             out of range.",
         ]
     );
 }
@@ -151,9 +140,6 @@ fn points_at_a_line_that_core_can_find() {
     let shown = |path: crate::Path| path.in_source().to_string();
     assert_eq!(shown(Thing::BACKUP.into()), "backup.host");
     assert_eq!(shown(Thing::BACKUP.member(Place::PORT)), "backup.port");
-    assert_eq!(
-        shown(Thing::PLACES.key("a").member(Place::PORT)),
-        "places[\"a\"]"
-    );
+    assert_eq!(shown(Thing::PLACES.key("a").member(Place::PORT)), "places[\"a\"]");
     assert_eq!(shown(Thing::PORTS.index(1)), "ports[1]");
 }

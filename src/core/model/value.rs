@@ -63,12 +63,7 @@ impl Value {
 
     /// An object or map.
     pub fn object<K: Into<String>>(members: impl IntoIterator<Item = (K, Self)>) -> Self {
-        Self::Map(
-            members
-                .into_iter()
-                .map(|(name, value)| (name.into(), value))
-                .collect(),
-        )
+        Self::Map(members.into_iter().map(|(name, value)| (name.into(), value)).collect())
     }
 
     /// The value without any dynamic type wrapper.

@@ -43,17 +43,10 @@ pub fn store<T: Serialize>(observed: &T) -> Vec<u8> {
 
 /// Encodes facts together with the consent of a plan.
 pub fn store_with<T: Serialize, C: Serialize>(observed: &T, consent: Option<&C>) -> Vec<u8> {
-    let stored = Stored {
-        format: FORMAT,
-        observed,
-        consent,
-    };
+    let stored = Stored { format: FORMAT, observed, consent };
     let text = serde_json::to_vec(&stored).expect("facts serialize to JSON");
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
-    encoder
-        .write_all(&text)
-        .and_then(|()| encoder.finish())
-        .expect("writing to memory cannot fail")
+    encoder.write_all(&text).and_then(|()| encoder.finish()).expect("writing to memory cannot fail")
 }
 
 /// Decodes facts. Returns `None` if the bytes are empty or unreadable, and [`TooNew`] if a newer
@@ -64,9 +57,7 @@ pub fn load<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, TooNew> {
     };
     match serde_json::from_slice::<Head>(&text) {
         Ok(head) if head.format > FORMAT => Err(TooNew(head.format)),
-        Ok(_) => Ok(serde_json::from_slice::<Body<T>>(&text)
-            .ok()
-            .map(|body| body.observed)),
+        Ok(_) => Ok(serde_json::from_slice::<Body<T>>(&text).ok().map(|body| body.observed)),
         Err(_) => Ok(None),
     }
 }

@@ -1,7 +1,8 @@
 //! Detects whether the user runs OpenTofu or Terraform, so that hints name the right command.
 //!
-//! A diagnostic writes a command in backticks, starting with `tofu`. [`Cli::adapt`] is applied to every diagnostic that
-//! is sent to Core, so the planner and the helper need not know which CLI is in use.
+//! A diagnostic writes a command in backticks, starting with `tofu`. [`Cli::adapt`] is applied to
+//! every diagnostic that is sent to Core, so the planner and the helper need not know which CLI is
+//! in use.
 
 use std::{env, fs, os::unix::process::parent_id, sync::LazyLock};
 
@@ -15,7 +16,8 @@ pub enum Cli {
 }
 
 impl Cli {
-    /// The CLI that started this process or, for a command run from a shell, the one that the user works with.
+    /// The CLI that started this process or, for a command run from a shell, the one that the user
+    /// works with.
     ///
     /// The plugin protocol does not identify the CLI: both send only a version number.
     pub fn current() -> Self {
@@ -63,9 +65,7 @@ impl Cli {
     }
 
     fn find(matches: impl Fn(&str) -> bool) -> Option<Self> {
-        [Self::OpenTofu, Self::Terraform]
-            .into_iter()
-            .find(|cli| matches(cli.command()))
+        [Self::OpenTofu, Self::Terraform].into_iter().find(|cli| matches(cli.command()))
     }
 }
 
@@ -86,16 +86,11 @@ mod tests {
     #[test]
     fn recognizes_process_names_and_lock_files() {
         assert_eq!(Cli::from_process_name("tofu\n"), Some(Cli::OpenTofu));
-        assert_eq!(
-            Cli::from_process_name("terraform_1.11.\n"),
-            Some(Cli::Terraform)
-        );
+        assert_eq!(Cli::from_process_name("terraform_1.11.\n"), Some(Cli::Terraform));
         assert_eq!(Cli::from_process_name("terragrunt\n"), None);
         for cli in [Cli::OpenTofu, Cli::Terraform] {
-            let header = format!(
-                "# This file is maintained automatically by \"{} init\".\n",
-                cli.command()
-            );
+            let header =
+                format!("# This file is maintained automatically by \"{} init\".\n", cli.command());
             assert_eq!(Cli::from_lock_file(&header), Some(cli));
         }
     }

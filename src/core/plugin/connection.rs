@@ -23,10 +23,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn new(stream: Box<dyn Transport>, guard: ClientGuard) -> Self {
-        Self {
-            stream,
-            _guard: guard,
-        }
+        Self { stream, _guard: guard }
     }
 }
 
@@ -129,19 +126,11 @@ mod tests {
         let clients = watch::Sender::new(Clients::default());
         let mut disconnected =
             Box::pin(Clients::disconnected(clients.subscribe(), pending::<()>()));
-        assert!(
-            disconnected.as_mut().now_or_never().is_none(),
-            "no client has connected yet"
-        );
-        let (first, second) = (
-            ClientGuard::enter(clients.clone()),
-            ClientGuard::enter(clients.clone()),
-        );
+        assert!(disconnected.as_mut().now_or_never().is_none(), "no client has connected yet");
+        let (first, second) =
+            (ClientGuard::enter(clients.clone()), ClientGuard::enter(clients.clone()));
         drop(first);
-        assert!(
-            disconnected.as_mut().now_or_never().is_none(),
-            "one connection is still open"
-        );
+        assert!(disconnected.as_mut().now_or_never().is_none(), "one connection is still open");
         drop(second);
         assert!(disconnected.as_mut().now_or_never().is_some());
     }

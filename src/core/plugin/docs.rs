@@ -19,7 +19,8 @@ pub struct Page<'a> {
     pub examples: &'a [String],
     /// The shell command that imports the resource; empty if it cannot be imported.
     pub import: &'a str,
-    /// All attributes and blocks by purpose, the essential ones first. If it is empty, they are grouped by mode.
+    /// All attributes and blocks by purpose, the essential ones first. If it is empty, they are
+    /// grouped by mode.
     pub groups: &'a [Group<'a>],
 }
 
@@ -28,24 +29,14 @@ pub type Group<'a> = (&'a str, &'a [&'a str]);
 
 /// Renders a page as markdown with the front matter that registries read.
 pub fn page(page: &Page<'_>, schema: &Schema) -> String {
-    let Page {
-        name,
-        kind,
-        subcategory,
-        examples,
-        import,
-        groups,
-    } = page;
+    let Page { name, kind, subcategory, examples, import, groups } = page;
     let summary = first_sentence(&schema.block.description);
-    let title = if *kind == "Provider" {
-        format!("{name} Provider")
-    } else {
-        format!("{name} ({kind})")
-    };
+    let title =
+        if *kind == "Provider" { format!("{name} Provider") } else { format!("{name} ({kind})") };
     let mut text = format!(
-        "---\npage_title: \"{title}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  {summary}\n---\n\n\
-         <!-- Generated from the schema: change the schema, not this page. -->\n\n\
-         # {title}\n\n{}\n\n",
+        "---\npage_title: \"{title}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  \
+         {summary}\n---\n\n<!-- Generated from the schema: change the schema, not this page. \
+         -->\n\n# {title}\n\n{}\n\n",
         schema.block.description,
     );
     overview(&mut text, &schema.block, groups);
@@ -70,8 +61,8 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     if !import.is_empty() {
         let _ = write!(
             text,
-            "## Import\n\nUse this ID in an `import` block, or with `tofu import` or `terraform import`:\n\n\
-             ```shell\n{}\n```\n",
+            "## Import\n\nUse this ID in an `import` block, or with `tofu import` or `terraform \
+             import`:\n\n```shell\n{}\n```\n",
             import.trim_end()
         );
     }
@@ -88,22 +79,15 @@ pub fn function_page(
     signature: &Signature,
     example: &str,
 ) -> String {
-    let Signature {
-        name,
-        parameters,
-        result,
-        summary,
-        description,
-    } = signature;
-    let arguments: Vec<String> = parameters
-        .iter()
-        .map(|(name, ty, _)| format!("{name} {ty}"))
-        .collect();
+    let Signature { name, parameters, result, summary, description } = signature;
+    let arguments: Vec<String> =
+        parameters.iter().map(|(name, ty, _)| format!("{name} {ty}")).collect();
     let mut text = format!(
-        "---\npage_title: \"{name} function - {provider}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  \
-         {summary}\n---\n\n<!-- Generated from the schema: change the schema, not this page. -->\n\n\
-         # function: {name}\n\n{description}\n\n## Example Usage\n\n```terraform\n{}\n```\n\n## Signature\n\n\
-         ```text\n{name}({}) {result}\n```\n\n## Arguments\n\n",
+        "---\npage_title: \"{name} function - {provider}\"\nsubcategory: \
+         \"{subcategory}\"\ndescription: |-\n  {summary}\n---\n\n<!-- Generated from the schema: \
+         change the schema, not this page. -->\n\n# function: {name}\n\n{description}\n\n## \
+         Example Usage\n\n```terraform\n{}\n```\n\n## Signature\n\n```text\n{name}({}) \
+         {result}\n```\n\n## Arguments\n\n",
         example.trim_end(),
         arguments.join(", ")
     );
@@ -126,17 +110,10 @@ fn block(text: &mut String, block: &Block, parent: &str) {
         ("Read-Only", vec![Mode::Computed]),
     ];
     for (heading, modes) in groups {
-        let mut found: Vec<&Attribute> = block
-            .attributes
-            .iter()
-            .filter(|attribute| modes.contains(&attribute.mode))
-            .collect();
+        let mut found: Vec<&Attribute> =
+            block.attributes.iter().filter(|attribute| modes.contains(&attribute.mode)).collect();
         found.sort_by_key(|attribute| attribute.name);
-        let nested = if heading == "Optional" {
-            nested_blocks(block)
-        } else {
-            Vec::new()
-        };
+        let nested = if heading == "Optional" { nested_blocks(block) } else { Vec::new() };
         if found.is_empty() && nested.is_empty() {
             continue;
         }
@@ -159,22 +136,14 @@ fn overview(text: &mut String, block: &Block, groups: &[Group<'_>]) {
     };
     text.push_str("Most configurations need only these arguments:\n\n");
     for attribute in essential.iter().filter_map(|name| block.attribute(name)) {
-        let _ = writeln!(
-            text,
-            "- `{}`: {}",
-            attribute.name,
-            first_sentence(&attribute.description)
-        );
+        let _ =
+            writeln!(text, "- `{}`: {}", attribute.name, first_sentence(&attribute.description));
     }
     let link = |(heading, _): &Group<'_>| {
         format!("[{heading}](#{})", heading.to_lowercase().replace(' ', "-"))
     };
     let links: Vec<String> = others.iter().map(link).collect();
-    let _ = write!(
-        text,
-        "\nThe others are grouped by purpose: {}.\n\n",
-        links.join(", ")
-    );
+    let _ = write!(text, "\nThe others are grouped by purpose: {}.\n\n", links.join(", "));
 }
 
 /// Like [`block`], in the given groups.
@@ -182,16 +151,8 @@ fn overview(text: &mut String, block: &Block, groups: &[Group<'_>]) {
 /// # Panics
 /// Unless the groups have each attribute and block exactly once.
 fn grouped(text: &mut String, block: &Block, groups: &[Group<'_>]) {
-    let mut listed: Vec<&str> = groups
-        .iter()
-        .flat_map(|(_, names)| *names)
-        .copied()
-        .collect();
-    let mut all: Vec<&str> = block
-        .attributes
-        .iter()
-        .map(|attribute| attribute.name)
-        .collect();
+    let mut listed: Vec<&str> = groups.iter().flat_map(|(_, names)| *names).copied().collect();
+    let mut all: Vec<&str> = block.attributes.iter().map(|attribute| attribute.name).collect();
     all.extend(block.blocks.iter().map(|nested| nested.name));
     listed.sort_unstable();
     all.sort_unstable();
@@ -260,15 +221,11 @@ fn line(text: &mut String, attribute: &Attribute, mode: Option<&str>) {
     }
     // Indent the list of nested attributes under its item.
     let description = attribute.description.replace('\n', "\n  ");
-    let _ = writeln!(
-        text,
-        "- `{}` ({}): {description}",
-        attribute.name,
-        notes.join(", ")
-    );
+    let _ = writeln!(text, "- `{}` ({}): {description}", attribute.name, notes.join(", "));
 }
 
-/// A description with these words refers to another list of nested attributes instead of repeating it.
+/// A description with these words refers to another list of nested attributes instead of repeating
+/// it.
 const REFERENCE: &str = "same attributes as";
 
 /// The paths of all blocks and attributes, at any depth, that are not described by a sentence.
@@ -301,19 +258,13 @@ fn find_undescribed(
     if !is_sentence(description) {
         missing.push(path.to_owned());
     }
-    let Some(object) = ty
-        .element_object()
-        .filter(|_| !description.contains(REFERENCE))
-    else {
+    let Some(object) = ty.element_object().filter(|_| !description.contains(REFERENCE)) else {
         return;
     };
     let deeper = format!("{indent}  ");
     for (name, ty) in &object.members {
         let item = format!("{indent}- `{name}` (");
-        let mut rest = list
-            .iter()
-            .copied()
-            .skip_while(|line| !line.starts_with(&item));
+        let mut rest = list.iter().copied().skip_while(|line| !line.starts_with(&item));
         let line = rest.next().unwrap_or_default();
         let description = line.split_once("): ").map_or("", |(_, text)| text);
         let list: Vec<&str> = rest.take_while(|line| line.starts_with(&deeper)).collect();
@@ -334,11 +285,7 @@ fn type_name(ty: &Type) -> String {
 }
 
 fn join(parent: &str, name: &str) -> String {
-    if parent.is_empty() {
-        name.to_owned()
-    } else {
-        format!("{parent}.{name}")
-    }
+    if parent.is_empty() { name.to_owned() } else { format!("{parent}.{name}") }
 }
 
 fn anchor(path: &str) -> String {
@@ -396,7 +343,8 @@ mod tests {
         );
         for part in [
             "subcategory: \"Things\"\ndescription: |-\n  A thing.\n",
-            "# One.\nresource {}\n```\n\n### Another use\n\n```terraform\nresource { a = 1 }\n```\n",
+            "# One.\nresource {}\n```\n\n### Another use\n\n```terraform\nresource { a = 1 \
+             }\n```\n",
             "- `name` (string): Its name.",
             "- `place` (object): Where it is.\n  - `host` (string): Its host.",
             "- `word` (string, sensitive): A word.",

@@ -37,12 +37,7 @@ fn check(value: &mut Value, ty: &Type, location: &str, locations: &mut Vec<Strin
         }
         (Value::Map(members), Type::Map(element)) => {
             for (name, value) in members {
-                check(
-                    value,
-                    element,
-                    &format!("{location}[\"{name}\"]"),
-                    locations,
-                );
+                check(value, element, &format!("{location}[\"{name}\"]"), locations);
             }
         }
         (Value::Map(members), Type::Object(Object { members: types, .. })) => {
@@ -81,26 +76,13 @@ mod tests {
         let mut value = Value::object([
             ("name", Value::integer(1)),
             ("nmae", Value::string("x")),
-            (
-                "ports",
-                Value::List(vec![
-                    Value::integer(1),
-                    Value::string("2"),
-                    Value::unknown(),
-                ]),
-            ),
+            ("ports", Value::List(vec![Value::integer(1), Value::string("2"), Value::unknown()])),
             ("node", Value::object([("hots", Value::Null)])),
             ("pair", Value::List(vec![])),
-            (
-                "any",
-                Value::Dynamic(Box::new((Type::String, Value::Bool(true)))),
-            ),
+            ("any", Value::Dynamic(Box::new((Type::String, Value::Bool(true))))),
         ]);
         let locations = fit(&mut value, &ty);
-        assert_eq!(
-            locations,
-            ["any", "name", "nmae", "node.hots", "pair", "ports[1]"]
-        );
+        assert_eq!(locations, ["any", "name", "nmae", "node.hots", "pair", "ports[1]"]);
         let rest = fit(&mut value, &ty);
         assert_eq!(rest, Vec::<String>::new(), "{value:?}");
         assert_eq!(value.get("ports").as_list().map(<[Value]>::len), Some(3));

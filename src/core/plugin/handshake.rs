@@ -7,10 +7,8 @@ use std::{
 };
 
 /// Core sets this variable. Without it, the plugin knows that a user started it directly.
-const COOKIE: (&str, &str) = (
-    "TF_PLUGIN_MAGIC_COOKIE",
-    "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
-);
+const COOKIE: (&str, &str) =
+    ("TF_PLUGIN_MAGIC_COOKIE", "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2");
 
 /// Version of `tfplugin5`.
 const PROTOCOL: u32 = 5;
@@ -34,8 +32,8 @@ pub(crate) struct Handshake {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error(
-        "This binary is a provider plugin for Terraform and OpenTofu, and is not meant to be \
-         run directly. Add it to `required_providers`, and run `terraform init` or `tofu init`"
+        "This binary is a provider plugin for Terraform and OpenTofu, and is not meant to be run \
+         directly. Add it to `required_providers`, and run `terraform init` or `tofu init`"
     )]
     NotStartedByCore,
     #[error("the client supports plugin protocol {0}, but this provider requires 5")]
@@ -53,18 +51,15 @@ impl Handshake {
             return Err(Error::NotStartedByCore);
         }
         if let Some(versions) = variable("PLUGIN_PROTOCOL_VERSIONS") {
-            let mut parsed = versions
-                .split(',')
-                .filter_map(|text| text.trim().parse::<u32>().ok());
+            let mut parsed = versions.split(',').filter_map(|text| text.trim().parse::<u32>().ok());
             if !parsed.any(|version| version == PROTOCOL) {
                 return Err(Error::NoCommonVersion(versions));
             }
         }
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         let port = |name: &str| set(name)?.parse::<u16>().ok();
-        let ports = port("PLUGIN_MIN_PORT")
-            .zip(port("PLUGIN_MAX_PORT"))
-            .map(|(first, last)| first..=last);
+        let ports =
+            port("PLUGIN_MIN_PORT").zip(port("PLUGIN_MAX_PORT")).map(|(first, last)| first..=last);
         Ok(Self {
             client_certificate: set("PLUGIN_CLIENT_CERT"),
             multiplex: set("PLUGIN_MULTIPLEX_GRPC").is_some(),
@@ -114,12 +109,7 @@ mod tests {
     use super::*;
 
     fn environment<'a>(pairs: &'a [(&'a str, &'a str)]) -> impl Fn(&str) -> Option<String> + 'a {
-        |name| {
-            pairs
-                .iter()
-                .find(|pair| pair.0 == name)
-                .map(|pair| pair.1.to_owned())
-        }
+        |name| pairs.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_owned())
     }
 
     #[test]

@@ -66,7 +66,11 @@ impl Listener {
             Ok((listener, directory)) => Ok((listener, Some(directory))),
             Err(error) => {
                 let error = error.to_string();
-                tracing::debug!(directory = %parent.display(), error, "cannot create a Unix socket, falling back to TCP");
+                tracing::debug!(
+                    directory = %parent.display(),
+                    error,
+                    "cannot create a Unix socket, falling back to TCP"
+                );
                 Ok((Self::tcp(ports).await?, None))
             }
         }

@@ -42,17 +42,8 @@ pub(crate) fn install(name: &'static str, variable: impl Fn(&str) -> Option<Stri
             .with_default(level)
             // These crates log network payloads at verbose levels, which could expose secrets.
             .with_targets(
-                [
-                    "h2",
-                    "hyper",
-                    "hyper_util",
-                    "rustls",
-                    "russh",
-                    "tonic",
-                    "tower",
-                    "reqwest",
-                ]
-                .map(|target| (target, level.min(LevelFilter::WARN))),
+                ["h2", "hyper", "hyper_util", "rustls", "russh", "tonic", "tower", "reqwest"]
+                    .map(|target| (target, level.min(LevelFilter::WARN))),
             ),
     );
     // A second call, as in tests, keeps the first subscriber.
@@ -95,8 +86,7 @@ struct Fields(BTreeMap<String, Json>);
 
 impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.0
-            .insert(field.name().to_owned(), text(&format!("{value:?}")));
+        self.0.insert(field.name().to_owned(), text(&format!("{value:?}")));
     }
     fn record_str(&mut self, field: &Field, value: &str) {
         self.0.insert(field.name().to_owned(), text(value));
@@ -172,9 +162,8 @@ fn compose(level: Level, module: &str, mut fields: BTreeMap<String, Json>) -> St
         Level::DEBUG => "debug",
         Level::TRACE => "trace",
     };
-    let now = OffsetDateTime::now_utc()
-        .format(TIMESTAMP)
-        .expect("the current time fits the format");
+    let now =
+        OffsetDateTime::now_utc().format(TIMESTAMP).expect("the current time fits the format");
     let own = |message: String| {
         [
             ("@level", level.to_owned()),
@@ -209,9 +198,7 @@ mod tests {
     use super::*;
 
     fn line(fields: impl IntoIterator<Item = (&'static str, Json)>) -> Json {
-        let fields = fields
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), value));
+        let fields = fields.into_iter().map(|(name, value)| (name.to_owned(), value));
         let text = compose(Level::INFO, "etcd", fields.collect());
         assert!(text.ends_with('\n') && text.len() < 64 << 10);
         serde_json::from_str(&text).expect("a line of JSON")
@@ -219,25 +206,15 @@ mod tests {
 
     #[test]
     fn reserved_fields_are_always_strings() {
-        let json = line([
-            ("message", 5.into()),
-            ("@level", 7.into()),
-            ("port", 22.into()),
-        ]);
-        assert_eq!(
-            (&json["@message"], &json["@level"]),
-            (&"5".into(), &"info".into())
-        );
+        let json = line([("message", 5.into()), ("@level", 7.into()), ("port", 22.into())]);
+        assert_eq!((&json["@message"], &json["@level"]), (&"5".into(), &"info".into()));
         assert_eq!(json["port"], 22);
         assert_eq!(line([])["@message"], "");
     }
 
     #[test]
     fn the_subject_starts_the_message() {
-        let json = line([
-            ("message", "restart".into()),
-            (SUBJECT, "etcd_cluster k8s".into()),
-        ]);
+        let json = line([("message", "restart".into()), (SUBJECT, "etcd_cluster k8s".into())]);
         assert_eq!(json["@message"], "etcd_cluster k8s: restart");
         assert_eq!(json.get(SUBJECT), None);
     }
@@ -245,10 +222,7 @@ mod tests {
     #[test]
     fn truncates_a_long_line() {
         let long = "x".repeat(100_000);
-        let json = line([
-            ("message", "read a file".into()),
-            ("content", long.as_str().into()),
-        ]);
+        let json = line([("message", "read a file".into()), ("content", long.as_str().into())]);
         let message = json["@message"].as_str().unwrap_or_default();
         assert!(message.starts_with("read a file ("), "{message}");
         line([("message", "\u{1f600}".repeat(50_000).into())]);
@@ -271,9 +245,6 @@ mod tests {
     fn an_error_includes_its_causes() {
         let source = io::Error::other("cause");
         let error = crate::tls::Error::ClientCertificate(rustls::pki_types::pem::Error::Io(source));
-        assert_eq!(
-            chain(&error),
-            "PLUGIN_CLIENT_CERT is not a certificate: I/O error: cause"
-        );
+        assert_eq!(chain(&error), "PLUGIN_CLIENT_CERT is not a certificate: I/O error: cause");
     }
 }

@@ -5,16 +5,14 @@
 
 /// Replaces each control or invisible formatting character, except newlines, with a space.
 pub(crate) fn printable(text: &str) -> String {
-    text.replace(
-        |character| character != '\n' && acts_on_terminal(character),
-        " ",
-    )
+    text.replace(|character| character != '\n' && acts_on_terminal(character), " ")
 }
 
 fn acts_on_terminal(character: char) -> bool {
     character.is_control()
         || matches!(character,
-            '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
+            '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}'
+                | '\u{feff}')
 }
 
 #[cfg(test)]

@@ -41,7 +41,8 @@ pub trait Provider: Send + Sync + 'static {
     fn stop(&self);
 }
 
-/// A resource type. Its state, plan and configuration are of type `M`; [`Typed`](crate::Typed) serves one whose `M` is a model.
+/// A resource type. Its state, plan and configuration are of type `M`; [`Typed`](crate::Typed)
+/// serves one whose `M` is a model.
 #[async_trait]
 pub trait Resource<M: State = Value>: Send + Sync + 'static {
     /// The full type name, such as `etcd_cluster`.
@@ -99,10 +100,7 @@ impl Identity {
     /// The first version of an identity with the attributes of `M`.
     pub fn of<M: Model>() -> Self {
         let attributes = M::block().attributes.into_iter();
-        Self {
-            version: 0,
-            attributes: attributes.map(|one| (one.name, one.description)).collect(),
-        }
+        Self { version: 0, attributes: attributes.map(|one| (one.name, one.description)).collect() }
     }
 
     /// The type of an identity value.
@@ -171,11 +169,7 @@ pub struct Outcome<M: State = Value> {
 impl<M: State> Outcome<M> {
     /// An object that has no identity.
     pub fn new(state: M, private: Vec<u8>, diagnostics: Problems) -> Self {
-        Self {
-            state: state.into(),
-            private,
-            ..Self::absent(diagnostics)
-        }
+        Self { state: state.into(), private, ..Self::absent(diagnostics) }
     }
 
     /// The object was removed, or its creation failed.
@@ -244,12 +238,14 @@ pub struct Listed {
     pub state: Value,
 }
 
-/// A one-off operation, for Terraform 1.14 and later. It has no state, and nothing passes from its plan to its invocation.
+/// A one-off operation, for Terraform 1.14 and later. It has no state, and nothing passes from its
+/// plan to its invocation.
 #[async_trait]
 pub trait Action: Send + Sync + 'static {
     /// The full type name.
     fn type_name(&self) -> &'static str;
-    /// The schema of the `config` block. Core stores write-only values in the plan unless they are ephemeral.
+    /// The schema of the `config` block. Core stores write-only values in the plan unless they are
+    /// ephemeral.
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
     async fn validate(&self, _config: &Value) -> Problems {

@@ -66,14 +66,11 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
     log::install(provider.name(), |name| std::env::var(name).ok());
     log::install_panic_hook();
     let debug = std::env::args().any(|argument| argument == "-debug" || argument == "--debug");
-    let runtime = match tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-    {
-        Ok(runtime) => runtime,
-        Err(error) => return fail(&error),
-    };
+    let runtime =
+        match tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build() {
+            Ok(runtime) => runtime,
+            Err(error) => return fail(&error),
+        };
     let result = runtime.block_on(run(Arc::new(provider), debug.then_some(address)));
     // A blocked background thread must not keep the process alive.
     runtime.shutdown_background();
@@ -105,9 +102,8 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         None => (None, String::new()),
     };
     let parent = handshake.socket_directory.as_deref();
-    let (listener, _directory) = Listener::open(parent, handshake.ports.clone())
-        .await
-        .map_err(Error::Listen)?;
+    let (listener, _directory) =
+        Listener::open(parent, handshake.ports.clone()).await.map_err(Error::Listen)?;
     let address = listener.address();
     let clients = watch::Sender::new(Clients::default());
     let (shutdown, mut shutdown_requested) = watch::channel(false);
@@ -121,9 +117,7 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
     let server = Server::builder()
         .add_service(service)
         .add_service(GrpcControllerServer::new(Controller { shutdown }))
-        .add_service(GrpcStdioServer::new(Stdio {
-            closed: closed.clone(),
-        }))
+        .add_service(GrpcStdioServer::new(Stdio { closed: closed.clone() }))
         .add_service(GrpcBrokerServer::new(Broker { closed }))
         .add_service(HealthServer::new(Healthy))
         .serve_with_incoming_shutdown(listener.connections(tls, clients.clone()), async {

@@ -62,10 +62,7 @@ impl GrpcStdio for Stdio {
         &self,
         _request: Request<()>,
     ) -> Result<Response<Self::StreamStdioStream>, Status> {
-        Ok(Response::new(empty_stream(
-            self.closed.clone(),
-            std::future::pending(),
-        )))
+        Ok(Response::new(empty_stream(self.closed.clone(), std::future::pending())))
     }
 }
 
@@ -101,9 +98,9 @@ impl Health for Healthy {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
         match request.into_inner().service.as_str() {
-            "" | "plugin" => Ok(Response::new(HealthCheckResponse {
-                status: ServingStatus::Serving.into(),
-            })),
+            "" | "plugin" => {
+                Ok(Response::new(HealthCheckResponse { status: ServingStatus::Serving.into() }))
+            }
             _ => Err(Status::not_found("unknown service")),
         }
     }

@@ -38,14 +38,8 @@ pub(crate) fn configure(client_pem: &str) -> Result<(ServerConfig, String), Erro
     let mut config = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(Error::Configuration)?
-        .with_client_cert_verifier(Arc::new(Pinned {
-            certificate: pinned,
-            provider,
-        }))
-        .with_single_cert(
-            vec![certificate],
-            PrivateKeyDer::Pkcs8(key.serialize_der().into()),
-        )
+        .with_client_cert_verifier(Arc::new(Pinned { certificate: pinned, provider }))
+        .with_single_cert(vec![certificate], PrivateKeyDer::Pkcs8(key.serialize_der().into()))
         .map_err(Error::Configuration)?;
     // grpc-go 1.67 and later reject a peer that does not negotiate ALPN.
     config.alpn_protocols = vec![b"h2".to_vec()];
@@ -112,8 +106,6 @@ impl ClientCertVerifier for Pinned {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider
-            .signature_verification_algorithms
-            .supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }

@@ -12,10 +12,7 @@ use crate::{
 };
 
 pub(crate) fn schema(schema: &Schema) -> tfplugin5::Schema {
-    tfplugin5::Schema {
-        version: schema.version,
-        block: Some(block(&schema.block)),
-    }
+    tfplugin5::Schema { version: schema.version, block: Some(block(&schema.block)) }
 }
 
 fn block(block: &Block) -> tfplugin5::schema::Block {
@@ -94,7 +91,5 @@ fn path(path: &Path) -> AttributePath {
             }
         }),
     });
-    AttributePath {
-        steps: steps.collect(),
-    }
+    AttributePath { steps: steps.collect() }
 }

@@ -34,11 +34,7 @@ fn decode_change<M: Model>(change: Change, problems: &mut Problems) -> Change<M>
 }
 
 fn decode_current<M: Model>(current: Current) -> Current<M> {
-    Current {
-        state: M::of(&current.state),
-        private: current.private,
-        identity: current.identity,
-    }
+    Current { state: M::of(&current.state), private: current.private, identity: current.identity }
 }
 
 fn encode<M: Model>(state: Option<M>) -> Value {

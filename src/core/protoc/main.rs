@@ -1,7 +1,8 @@
-//! Compiles `.proto` files to a descriptor set, with the arguments that prost-build passes to `protoc`.
+//! Compiles `.proto` files to a descriptor set, with the arguments that prost-build passes to
+//! `protoc`.
 //!
-//! The build script of etcd-client runs the binary that `PROTOC` names. With this one, users need no
-//! system package for it, which they could not install without root.
+//! The build script of etcd-client runs the binary that `PROTOC` names. With this one, users need
+//! no system package for it, which they could not install without root.
 
 use std::{env, error::Error, fs};
 

@@ -50,15 +50,11 @@ pub async fn encrypted_key(client: &Client, url: &str, name: &str) -> Result<Str
         if found.is_some() || page.next_cursor.is_empty() {
             let absent =
                 "the CA has no JWK provisioner with this name that publishes its encrypted key";
-            return found
-                .map(|one| one.encrypted_key)
-                .ok_or_else(|| absent.to_owned());
+            return found.map(|one| one.encrypted_key).ok_or_else(|| absent.to_owned());
         }
         cursor = page.next_cursor;
     }
-    Err(format!(
-        "it is not on the first {MAX_PAGES} pages of the list of provisioners"
-    ))
+    Err(format!("it is not on the first {MAX_PAGES} pages of the list of provisioners"))
 }
 
 /// Returns the body of a successful response.
@@ -72,11 +68,7 @@ pub async fn read(
     let answer = answer.map_err(causes)?;
     let status = answer.status();
     // An error body ends up in messages and logs, so keep it short.
-    let limit_bytes = if status.is_success() {
-        limit_bytes
-    } else {
-        MAX_RESPONSE_BYTES
-    };
+    let limit_bytes = if status.is_success() { limit_bytes } else { MAX_RESPONSE_BYTES };
     let text = text_up_to(answer, limit_bytes).await;
     let text = text.map_err(causes)?;
     if status.is_success() {

@@ -45,22 +45,12 @@ pub(crate) fn open(text: &str, password: &[u8]) -> Result<Zeroizing<Vec<u8>>, &'
     let rounds = NonZeroU32::new(header.rounds).filter(|rounds| rounds.get() <= MAX_ROUNDS);
     let salt = [header.alg.as_bytes(), &[0], &decode(&header.salt)?].concat();
     let mut outer = [0; 16];
-    pbkdf2::derive(
-        PBKDF2_HMAC_SHA256,
-        rounds.ok_or(MALFORMED)?,
-        &salt,
-        password,
-        &mut outer,
-    );
+    pbkdf2::derive(PBKDF2_HMAC_SHA256, rounds.ok_or(MALFORMED)?, &salt, password, &mut outer);
     let outer = Zeroizing::new(outer);
     let wrong = |_| "the password does not decrypt its key";
     let kek = AesKek::new(&AES_128, outer.as_slice()).map_err(wrong)?;
     let mut inner = [0; 32];
-    let inner = Zeroizing::new(
-        kek.unwrap(&decode(wrapped)?, &mut inner)
-            .map_err(wrong)?
-            .to_vec(),
-    );
+    let inner = Zeroizing::new(kek.unwrap(&decode(wrapped)?, &mut inner).map_err(wrong)?.to_vec());
     let key = UnboundKey::new(&AES_256_GCM, inner.as_slice()).map_err(wrong)?;
     let nonce = Nonce::try_assume_unique_for_key(&decode(nonce)?).map_err(|_| MALFORMED)?;
     let mut sealed = [decode(content)?, decode(tag)?].concat();

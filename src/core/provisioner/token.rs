@@ -36,7 +36,9 @@ pub fn jwk(key: &KeyPair) -> Json {
     // An uncompressed point: 4, then x and y of 32 bytes each (SEC 1, 2.3.3).
     let point = key.public_key_raw();
     let (x, y) = (encode(&point[1..33]), encode(&point[33..65]));
-    json!({ "use": "sig", "kty": "EC", "kid": kid(key), "crv": "P-256", "alg": "ES256", "x": x, "y": y })
+    json!({
+        "use": "sig", "kty": "EC", "kid": kid(key), "crv": "P-256", "alg": "ES256", "x": x, "y": y
+    })
 }
 
 fn encode(bytes: impl AsRef<[u8]>) -> String {
@@ -60,13 +62,11 @@ impl Signer {
     pub fn of(key: &KeyPair) -> Option<Self> {
         let pkcs8 = Zeroizing::new(key.serialize_der());
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.as_slice());
-        Some(Self {
-            kid: kid(key),
-            pair: pair.ok()?,
-        })
+        Some(Self { kid: kid(key), pair: pair.ok()? })
     }
 
-    /// From the encrypted key that step-ca publishes. This takes about half a million rounds of SHA-256.
+    /// From the encrypted key that step-ca publishes. This takes about half a million rounds of
+    /// SHA-256.
     ///
     /// # Errors
     /// The password is wrong, or the key is unsupported.
@@ -93,10 +93,7 @@ impl Signer {
             private.as_slice(),
             &point,
         );
-        Some(Self {
-            kid: key.kid,
-            pair: pair.ok()?,
-        })
+        Some(Self { kid: key.kid, pair: pair.ok()? })
     }
 }
 
@@ -120,15 +117,8 @@ pub fn mint(signer: &Signer, grant: &Grant<'_>) -> Option<String> {
         "cnf": { "x5rt#S256": encode(digest(&SHA256, grant.request)) },
         "jti": hex::encode(id),
     });
-    let text = format!(
-        "{}.{}",
-        encode(header.to_string()),
-        encode(claims.to_string())
-    );
-    let signature = signer
-        .pair
-        .sign(&SystemRandom::new(), text.as_bytes())
-        .ok()?;
+    let text = format!("{}.{}", encode(header.to_string()), encode(claims.to_string()));
+    let signature = signer.pair.sign(&SystemRandom::new(), text.as_bytes()).ok()?;
     Some(format!("{text}.{}", encode(signature)))
 }
 
@@ -164,23 +154,13 @@ mod tests {
             claims["exp"].as_i64().expect("a time") - claims["iat"].as_i64().expect("a time"),
             10
         );
-        assert_eq!(
-            claims["cnf"]["x5rt#S256"],
-            "ungWv48Bz-pBQUDeXa4iI7ADYaOWF3qctBD_YfIAFa0"
-        );
+        assert_eq!(claims["cnf"]["x5rt#S256"], "ungWv48Bz-pBQUDeXa4iI7ADYaOWF3qctBD_YfIAFa0");
         let coordinate = |name: &str| decode(public[name].as_str().expect("text"));
         let point = [vec![4], coordinate("x"), coordinate("y")].concat();
         UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point)
-            .verify(
-                format!("{}.{}", parts[0], parts[1]).as_bytes(),
-                &decode(parts[2]),
-            )
+            .verify(format!("{}.{}", parts[0], parts[1]).as_bytes(), &decode(parts[2]))
             .expect("a good signature");
-        assert_ne!(
-            token,
-            mint(&signer, &grant).expect("another"),
-            "each token is unique"
-        );
+        assert_ne!(token, mint(&signer, &grant).expect("another"), "each token is unique");
     }
 
     #[test]

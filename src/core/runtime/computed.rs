@@ -1,4 +1,5 @@
-//! What a plan or a refresh reports about a resource: its drift and status, and the warnings about its steps.
+//! What a plan or a refresh reports about a resource: its drift and status, and the warnings about
+//! its steps.
 
 use model::{AttributeName, Path, Problems};
 use planning::config::reports::Reports;
@@ -21,30 +22,35 @@ pub fn warn_unannounced(
         return;
     }
     let verb = if unknown.len() == 1 { "is" } else { "are" };
-    diagnostics.warning(Path::NONE, format!("{what}: the steps of this change are not known yet"), format!("{} {verb} known only after apply. The provider will plan the steps during the apply \
-             and run them immediately. They may {may}.", unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))).hint("To review the steps first, apply \
-             the dependencies with -target, and then plan again.");
+    diagnostics
+        .warning(
+            Path::NONE,
+            format!("{what}: the steps of this change are not known yet"),
+            format!(
+                "{} {verb} known only after apply. The provider will plan the steps during the \
+                 apply and run them immediately. They may {may}.",
+                unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+            ),
+        )
+        .hint(
+            "To review the steps first, apply the dependencies with -target, and then plan again.",
+        );
 }
 
-/// Lists the steps that are already known while `change_plan` is not, unless there are none or the plan has failed.
+/// Lists the steps that are already known while `change_plan` is not, unless there are none or the
+/// plan has failed.
 ///
-/// A warning is the only other output that a provider can add to a plan. `what` names the resource, because the CLI merges
-/// warnings with the same summary.
+/// A warning is the only other output that a provider can add to a plan. `what` names the resource,
+/// because the CLI merges warnings with the same summary.
 pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Problems) {
     if steps.is_empty() || diagnostics.has_errors() {
         return;
     }
     // The CLI does not wrap indented lines.
     let width = steps.len().to_string().len() + 2;
-    let lines: Vec<String> = (1_usize..)
-        .zip(steps)
-        .map(|(number, step)| format!("{number:>width$}. {step}"))
-        .collect();
-    diagnostics.warning(
-        Path::NONE,
-        format!("{what}: steps of this change"),
-        lines.join("\n"),
-    );
+    let lines: Vec<String> =
+        (1_usize..).zip(steps).map(|(number, step)| format!("{number:>width$}. {step}")).collect();
+    diagnostics.warning(Path::NONE, format!("{what}: steps of this change"), lines.join("\n"));
 }
 
 #[cfg(test)]
@@ -58,11 +64,7 @@ mod tests {
     #[test]
     fn lists_the_steps_in_one_warning() {
         let mut diagnostics = Problems::new();
-        list_steps(
-            "Cluster k8s",
-            &steps(&["write", "restart"]),
-            &mut diagnostics,
-        );
+        list_steps("Cluster k8s", &steps(&["write", "restart"]), &mut diagnostics);
         let listed: Vec<_> = diagnostics.iter().collect();
         assert_eq!(listed.len(), 1);
         assert_eq!(listed[0].severity, model::Severity::Warning);

@@ -18,16 +18,10 @@ use crate::executor::{self, Retry};
 pub enum HostError {
     /// The helper could not be reached or started.
     #[error("cannot connect to the host of node \"{key}\"")]
-    Connect {
-        key: NodeKey,
-        source: Box<host::Error>,
-    },
+    Connect { key: NodeKey, source: Box<host::Error> },
     /// The helper failed.
     #[error("node \"{key}\"")]
-    Call {
-        key: NodeKey,
-        source: Box<NodeError>,
-    },
+    Call { key: NodeKey, source: Box<NodeError> },
     /// A request to the cluster's CA failed.
     #[error("{place}")]
     Ca {
@@ -40,10 +34,7 @@ pub enum HostError {
     },
     /// A release archive could not be obtained.
     #[error("fetching the binaries failed")]
-    Download {
-        source: Box<dyn StdError + Send + Sync>,
-        hint: String,
-    },
+    Download { source: Box<dyn StdError + Send + Sync>, hint: String },
     /// The awaited condition does not hold yet.
     #[error("{0}")]
     NotYet(String),
@@ -168,9 +159,7 @@ impl ToProblem for HostError {
 
     fn problem(&self, summary: impl Into<String>) -> Problem {
         let cause = format!("{} {}", sentence(&self.line()), self.current_state());
-        Problem::error(summary, cause.trim())
-            .at(self.path())
-            .with_hint(sentence(&self.hint()))
+        Problem::error(summary, cause.trim()).at(self.path()).with_hint(sentence(&self.hint()))
     }
 }
 
@@ -201,10 +190,7 @@ fn starts_with_name(fragment: &str) -> bool {
 /// The error for a run that is blocked before it is complete.
 pub fn blocked(what: &str, reasons: &[String], next: &str) -> Problem {
     let sentences: Vec<String> = reasons.iter().map(|reason| sentence(reason)).collect();
-    Problem::error(
-        format!("{what}: cannot continue"),
-        format!("{}\n{next}", sentences.join("\n")),
-    )
+    Problem::error(format!("{what}: cannot continue"), format!("{}\n{next}", sentences.join("\n")))
 }
 
 /// The error for a run that did not complete, including the steps that remain.
@@ -252,10 +238,7 @@ mod tests {
     fn capitalizes_fragments_unless_they_start_with_a_name() {
         assert_eq!(sentence("reading /etc/x failed"), "Reading /etc/x failed.");
         assert_eq!(sentence("etcd 3.5.1 is old."), "etcd 3.5.1 is old.");
-        assert_eq!(
-            sentence("restore.identity is invalid"),
-            "restore.identity is invalid."
-        );
+        assert_eq!(sentence("restore.identity is invalid"), "restore.identity is invalid.");
         assert_eq!(sentence("wait."), "Wait.");
         assert_eq!(sentence(""), "");
     }

@@ -1,7 +1,8 @@
 //! Observes, plans and runs the next wave of steps until none is left.
 //!
-//! The executor handles order, retries, deadlines and cancellation, and knows no resource type. The planner decides
-//! what the steps are and whether they are safe, from a fresh observation before every wave.
+//! The executor handles order, retries, deadlines and cancellation, and knows no resource type. The
+//! planner decides what the steps are and whether they are safe, from a fresh observation before
+//! every wave.
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +35,8 @@ pub trait Work: Send + Sync {
     /// Performs one step.
     async fn apply(&self, step: &Self::Step) -> Result<Ensure, Self::Error>;
 
-    /// Steps in the same lane run in order, and lanes run concurrently. The lane is usually the node key.
+    /// Steps in the same lane run in order, and lanes run concurrently. The lane is usually the
+    /// node key.
     fn lane(&self, step: &Self::Step) -> String;
 
     /// Whether `next` may run while `running`, an earlier step of its lane, has not finished.
@@ -45,12 +47,14 @@ pub trait Work: Send + Sync {
     /// Whether to retry the step after this error.
     fn retry(&self, error: &Self::Error) -> Retry;
 
-    /// Whether a step that fails with this error is followed by a new observation and a new plan, instead of being retried.
+    /// Whether a step that fails with this error is followed by a new observation and a new plan,
+    /// instead of being retried.
     fn invalidates_plan(&self, _error: &Self::Error) -> bool {
         false
     }
 
-    /// Whether an interrupt may abort the step. Otherwise it runs to completion, and no further step starts.
+    /// Whether an interrupt may abort the step. Otherwise it runs to completion, and no further
+    /// step starts.
     fn is_interruptible(&self, _step: &Self::Step) -> bool {
         false
     }
@@ -144,22 +148,17 @@ impl<S: Debug + Display, E: std::error::Error + 'static> Error<S, E> {
         match self {
             Self::Observe(source) => Error::Observe(source),
             Self::Step { step, source, left } => Error::Step {
-                // This becomes the error's summary, so it is only the action, without the plan's caveat.
+                // This becomes the error's summary, so it is only the action, without the plan's
+                // caveat.
                 step: format!("{step:#}"),
                 source,
                 left: to_strings(left),
             },
             Self::Blocked(reasons) => Error::Blocked(reasons),
             Self::Stuck(step) => Error::Stuck(step.to_string()),
-            Self::Deadline {
-                timeout,
-                left,
-                log_hint,
-            } => Error::Deadline {
-                timeout,
-                left,
-                log_hint,
-            },
+            Self::Deadline { timeout, left, log_hint } => {
+                Error::Deadline { timeout, left, log_hint }
+            }
             Self::Cancelled(step) => Error::Cancelled(step),
         }
     }
@@ -174,7 +173,8 @@ pub struct Limits {
     pub stop: watch::Receiver<bool>,
 }
 
-/// Waves that undo each other would alternate forever, so a wave may change something only this many times.
+/// Waves that undo each other would alternate forever, so a wave may change something only this
+/// many times.
 const MAX_REPEATS: usize = 3;
 
 /// The initial and the maximum delay between retries.
@@ -299,18 +299,12 @@ async fn wave<W: Work>(
             // The other lanes ran to completion.
             let is_done = |other: &W::Step| ended.iter().any(|(step, _)| step == other);
             let rest = next.left.iter();
-            left.extend(
-                rest.filter(|other| *other != step && !is_done(other))
-                    .cloned(),
-            );
+            left.extend(rest.filter(|other| *other != step && !is_done(other)).cloned());
         }
         return Err(error);
     }
     let changed = ended.into_iter();
-    Ok(changed
-        .filter(|(_, ensure)| *ensure != Ensure::NotNeeded)
-        .map(|(step, _)| step)
-        .collect())
+    Ok(changed.filter(|(_, ensure)| *ensure != Ensure::NotNeeded).map(|(step, _)| step).collect())
 }
 
 /// Runs steps until one fails, and adds the others to `ended`.
@@ -351,14 +345,8 @@ async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) 
     let (began, mut elapsed) = (Instant::now(), REMINDERS.0);
     loop {
         sleep_until(began + elapsed).await;
-        let reason = held(obstacle)
-            .as_ref()
-            .map(|error| format!(" (last attempt: {error})"));
-        info!(
-            "{step:#}: running for {} s{}",
-            elapsed.as_secs(),
-            reason.unwrap_or_default()
-        );
+        let reason = held(obstacle).as_ref().map(|error| format!(" (last attempt: {error})"));
+        info!("{step:#}: running for {} s{}", elapsed.as_secs(), reason.unwrap_or_default());
         elapsed += REMINDERS.1;
     }
 }
@@ -373,11 +361,7 @@ async fn run_step<W: Work>(
     let mut pause = PAUSES.0;
     let mut attempt = 1_u32;
     let mut last = None;
-    let failed = |source| Error::Step {
-        step: step.clone(),
-        source,
-        left: Vec::new(),
-    };
+    let failed = |source| Error::Step { step: step.clone(), source, left: Vec::new() };
     loop {
         let applied = tokio::select! {
             applied = timeout_at(deadline, work.apply(step)) => applied,
@@ -412,10 +396,7 @@ async fn run_step<W: Work>(
             return Err(failed(error));
         }
         debug!(step = %step, attempt, error = %error, "retrying the step");
-        *held(obstacle) = formats::error::chain(&error)
-            .lines()
-            .next()
-            .map(str::to_owned);
+        *held(obstacle) = formats::error::chain(&error).lines().next().map(str::to_owned);
         last = Some(error);
         attempt += 1;
         back_off(&mut pause, limits).await;

@@ -19,7 +19,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::{diagnostics::HostError, executor::Retry, session::Session};
 
-/// The TCP connect timeout for a host that a resource can do without. It allows for two lost packets.
+/// The TCP connect timeout for a host that a resource can do without. It allows for two lost
+/// packets.
 const OPTIONAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a host may be unreachable during a change before the change fails.
@@ -28,7 +29,8 @@ const UNREACHABLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long to wait for another run's lock.
 const LOCK_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// The timeout of a call that only writes a record or takes a lock. The helper waits up to a minute for a host lock.
+/// The timeout of a call that only writes a record or takes a lock. The helper waits up to a minute
+/// for a host lock.
 const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The timeout of any other call. The slowest one removes the data of a large member.
@@ -65,7 +67,8 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         Self::resolve(context, nodes, |node| context.target(node))
     }
 
-    /// Like [`Self::new`], for callers that store no pin: each host needs `host_key`, known hosts or an existing pin.
+    /// Like [`Self::new`], for callers that store no pin: each host needs `host_key`, known hosts
+    /// or an existing pin.
     pub fn known(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
@@ -105,12 +108,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }
-        Ok(Self {
-            context: Arc::clone(context),
-            targets,
-            managed,
-            failing: Mutex::default(),
-        })
+        Ok(Self { context: Arc::clone(context), targets, managed, failing: Mutex::default() })
     }
 
     /// Shortens the connect timeout of nodes that a resource can do without.
@@ -121,11 +119,16 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         }
     }
 
-    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it
-    /// has created a machine, and that plan is indistinguishable from the first one.
+    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans
+    /// again right after it has created a machine, and that plan is indistinguishable from the
+    /// first one.
     pub fn may_be_booting(&self, error: &HostError) -> bool {
         error.is_unreachable()
-            || matches!(error, HostError::Connect { key, source } if self.managed.contains(key) && source.may_be_booting())
+            || matches!(
+                error,
+                HostError::Connect { key, source }
+                    if self.managed.contains(key) && source.may_be_booting()
+            )
     }
 
     pub fn context(&self) -> &Arc<Context> {
@@ -143,14 +146,11 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     /// The helper on the host of a node.
     pub async fn node(&self, key: &NodeKey) -> Result<Node, HostError> {
         let node = self.context.pool.node(&self.targets[key]).await;
-        node.map_err(|source| HostError::Connect {
-            key: key.clone(),
-            source: Box::new(source),
-        })
+        node.map_err(|source| HostError::Connect { key: key.clone(), source: Box::new(source) })
     }
 
-    /// One call to the helper on the host of a node. Boxed to reduce compile time: otherwise the compiler analyzes
-    /// this future again for every caller.
+    /// One call to the helper on the host of a node. Boxed to reduce compile time: otherwise the
+    /// compiler analyzes this future again for every caller.
     pub fn call<'a, T, C, F>(
         &'a self,
         key: &'a NodeKey,
@@ -167,15 +167,9 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
             let answer = node.call_within(limit(name), name, call).await;
             if answer.is_ok() {
-                self.failing
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .remove(key);
+                self.failing.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
             }
-            answer.map_err(|source| HostError::Call {
-                key: key.clone(),
-                source: Box::new(source),
-            })
+            answer.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
         })
     }
 
@@ -185,10 +179,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         key: &NodeKey,
         request: ObserveRequest,
     ) -> Result<ObserveResponse, HostError> {
-        self.call(key, "Observe", |mut client| async move {
-            client.observe(request).await
-        })
-        .await
+        self.call(key, "Observe", |mut client| async move { client.observe(request).await }).await
     }
 
     /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.
@@ -211,15 +202,12 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         };
         let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
         let since = failing.entry(key.clone()).or_insert_with(Instant::now);
-        if since.elapsed() < patience {
-            kind
-        } else {
-            Retry::Permanent
-        }
+        if since.elapsed() < patience { kind } else { Retry::Permanent }
     }
 }
 
-/// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
+/// Runs queries concurrently, and drops those that finish more than `grace` after the first result
+/// that matters.
 pub async fn join_with_grace<T>(
     calls: impl Iterator<Item = impl Future<Output = T>>,
     matters: impl Fn(&T) -> bool,

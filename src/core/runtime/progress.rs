@@ -1,4 +1,5 @@
-//! The progress of long work: lines in the log at level info, or bars on the terminal for a CLI command.
+//! The progress of long work: lines in the log at level info, or bars on the terminal for a CLI
+//! command.
 
 use std::{
     convert::Infallible,
@@ -78,18 +79,14 @@ impl Progress {
             unit,
             span: Span::current(),
             bar,
-            logged: Mutex::new(Logged {
-                at: Instant::now(),
-                tenths: 0,
-            }),
+            logged: Mutex::new(Logged { at: Instant::now(), tenths: 0 }),
         }
     }
 
-    /// Reports that `done` of `total` are done. A total that turns out too small is treated as reached.
+    /// Reports that `done` of `total` are done. A total that turns out too small is treated as
+    /// reached.
     pub fn at(&self, done: u64, total: Option<u64>) {
-        let total = total
-            .filter(|total| *total > 0)
-            .map(|total| total.max(done));
+        let total = total.filter(|total| *total > 0).map(|total| total.max(done));
         if let Some(bar) = &self.bar {
             if let Some(total) = total {
                 if bar.length().is_none() {
@@ -110,7 +107,9 @@ impl Progress {
         let tenths = total.map_or(0, |total| done.saturating_mul(10) / total);
         if tenths > logged.tenths {
             logged.tenths = tenths;
-            debug!(parent: &self.span, what = self.what, percent = tenths * 10, "transfer progress");
+            debug!(
+                parent: &self.span, what = self.what, percent = tenths * 10, "transfer progress"
+            );
         }
         if logged.at.elapsed() >= LOG_INTERVAL {
             logged.at = Instant::now();
@@ -131,8 +130,9 @@ impl Progress {
         })
     }
 
-    /// Runs `call`, and meanwhile reports the progress that the helper records for `subject`, as `progress_of` in
-    /// `node.proto` describes. It polls the helper only if a bar is shown or level info is enabled.
+    /// Runs `call`, and meanwhile reports the progress that the helper records for `subject`, as
+    /// `progress_of` in `node.proto` describes. It polls the helper only if a bar is shown or level
+    /// info is enabled.
     pub async fn follow<T>(
         &self,
         node: &Node,
@@ -142,10 +142,8 @@ impl Progress {
         let poll = async {
             loop {
                 sleep(POLL_INTERVAL).await;
-                let request = ObserveRequest {
-                    progress_of: subject.to_owned(),
-                    ..ObserveRequest::default()
-                };
+                let request =
+                    ObserveRequest { progress_of: subject.to_owned(), ..ObserveRequest::default() };
                 // The call itself reports a broken connection.
                 let response = node.client().observe(request).await;
                 if let Some(found) = response.ok().and_then(|found| found.into_inner().progress) {
@@ -183,11 +181,7 @@ fn amount(unit: Unit, done: u64, total: Option<u64>) -> String {
         (Unit::Bytes, None) => BinaryBytes(done).to_string(),
         (Unit::Bytes, Some(total)) => {
             let percent = done.saturating_mul(100) / total;
-            format!(
-                "{} of {} ({percent}%)",
-                BinaryBytes(done),
-                BinaryBytes(total)
-            )
+            format!("{} of {} ({percent}%)", BinaryBytes(done), BinaryBytes(total))
         }
         (Unit::Revisions, None) => format!("revision {done}"),
         (Unit::Revisions, Some(total)) => format!("revision {done} of {total}"),
@@ -267,12 +261,7 @@ pub(crate) mod tests {
         revisions.at(7, Some(9));
         assert_eq!(
             log.lines(),
-            [
-                "a: 100 B",
-                "a: 100 B",
-                "a: 100 B of 100 B (100%)",
-                "b: revision 7 of 9"
-            ]
+            ["a: 100 B", "a: 100 B", "a: 100 B of 100 B (100%)", "b: revision 7 of 9"]
         );
     }
 }

@@ -15,8 +15,8 @@ use tokio::sync::watch;
 
 use crate::{executor::Limits, ssh::Logins};
 
-/// Each Configure call creates a new one, so in a process that serves several runs (`-debug`), stopping one run does not
-/// affect the next.
+/// Each Configure call creates a new one, so in a process that serves several runs (`-debug`),
+/// stopping one run does not affect the next.
 pub struct Session {
     pub pool: Pool,
     pub logins: Logins,
@@ -35,10 +35,7 @@ pub struct Session {
 impl Session {
     /// A timeout, together with the signal that cancels a run.
     pub fn limits(&self, timeout: Duration) -> Limits {
-        Limits {
-            timeout,
-            stop: self.stop.subscribe(),
-        }
+        Limits { timeout, stop: self.stop.subscribe() }
     }
 
     /// With `dial`, hosts are not reached by SSH.

@@ -24,13 +24,9 @@ impl Bucket {
     ) -> Result<(), Error> {
         let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
         let files = self.list(&format!("{folder}{FOLDER}")).await?;
-        let Some(name) = RecordName::next(
-            &files,
-            &draft,
-            rules,
-            job.name.as_str(),
-            &job.chain_settings(),
-        ) else {
+        let Some(name) =
+            RecordName::next(&files, &draft, rules, job.name.as_str(), &job.chain_settings())
+        else {
             return Ok(());
         };
         let (recipients, sealed) =
@@ -46,13 +42,8 @@ impl Bucket {
 
 /// Decrypts the rules of a record.
 pub async fn open_rules(record: &Record, identity: String) -> Result<Rules, Error> {
-    let damaged = || {
-        Error::new(
-            Kind::Damaged,
-            "reading the saved users and roles",
-            "they are corrupt",
-        )
-    };
+    let damaged =
+        || Error::new(Kind::Damaged, "reading the saved users and roles", "they are corrupt");
     let (sender, pieces) = mpsc::channel(1);
     let _ = sender.try_send(Ok(hex::decode(&record.rules).map_err(|_| damaged())?));
     drop(sender);
@@ -64,8 +55,5 @@ pub async fn open_rules(record: &Record, identity: String) -> Result<Rules, Erro
             .map_err(|_| damaged())?;
         Rules::parse(&text).ok_or_else(damaged)
     });
-    Ok(Rules {
-        is_saved: true,
-        ..reading.await.map_err(|_| damaged())??
-    })
+    Ok(Rules { is_saved: true, ..reading.await.map_err(|_| damaged())?? })
 }

@@ -137,15 +137,9 @@ pub async fn back_up(
     if let (Some(bucket), None) = (places.bucket, &copies.lost) {
         // No other run writes this name, so an existing manifest is from an attempt whose response
         // was lost.
-        bucket
-            .create(&format!("{}{}", places.folder, name.manifest()), text)
-            .await?;
+        bucket.create(&format!("{}{}", places.folder, name.manifest()), text).await?;
     }
-    Ok(Written {
-        name,
-        manifest,
-        lost: copies.lost,
-    })
+    Ok(Written { name, manifest, lost: copies.lost })
 }
 
 /// The recipients to encrypt to, and the manifest's record of the encryption.
@@ -178,11 +172,7 @@ pub(crate) async fn recipients(
     let (identity, recipient) = new_identity();
     let kms = Kms::open(settings, credentials).await?;
     let guarded = kms.guard(&settings.key_id, &identity, &context).await?;
-    let sealed = Sealed::Kms {
-        key_id: guarded.key_id,
-        identity: guarded.secret,
-        context,
-    };
+    let sealed = Sealed::Kms { key_id: guarded.key_id, identity: guarded.secret, context };
     Ok((vec![recipient], sealed))
 }
 
@@ -200,9 +190,8 @@ fn seal(
         content.take(&chunk);
         compressor.write_all(&chunk).map_err(failed)?;
     }
-    let content = content
-        .finish()
-        .map_err(|why| Error::new(Kind::Damaged, "reading the snapshot", why))?;
+    let content =
+        content.finish().map_err(|why| Error::new(Kind::Damaged, "reading the snapshot", why))?;
     let (sealer, compressed_size) = compressor.finish().map_err(failed)?;
     sealer.finish().map_err(failed)?;
     Ok((content, compressed_size))

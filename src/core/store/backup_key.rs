@@ -177,8 +177,8 @@ impl Kms {
         Ok(Some(drift))
     }
 
-    /// Brings a key from the configuration `prior` to `key`, canceling a pending deletion. Tags that
-    /// neither has are left alone.
+    /// Brings a key from the configuration `prior` to `key`, canceling a pending deletion. Tags
+    /// that neither has are left alone.
     pub async fn update_key(
         &self,
         prior: &BackupKey,

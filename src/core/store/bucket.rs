@@ -83,7 +83,8 @@ pub(crate) async fn settings(
 }
 
 impl Bucket {
-    /// Runs `write` again if its upload showed that the store needs `Content-MD5`. The parts of a stream are gone by then.
+    /// Runs `write` again if its upload showed that the store needs `Content-MD5`. The parts of a
+    /// stream are gone by then.
     pub async fn with_md5_fallback<F: Future>(
         bucket: Option<&Self>,
         write: impl Fn() -> F,
@@ -91,11 +92,7 @@ impl Bucket {
         let needs_md5 = || bucket.is_some_and(|bucket| bucket.needs_md5.load(Ordering::Relaxed));
         let was_known = needs_md5();
         let result = Box::pin(write()).await;
-        if needs_md5() == was_known {
-            result
-        } else {
-            Box::pin(write()).await
-        }
+        if needs_md5() == was_known { result } else { Box::pin(write()).await }
     }
 
     /// Creates the client without sending any request. Fails if the CA certificates are invalid.
@@ -115,10 +112,7 @@ impl Bucket {
             client: Client::from_conf(config.build()),
             name: s3.bucket.clone(),
             ca_pem: s3.ca_pem.clone(),
-            encryption: s3
-                .server_side_encryption
-                .as_deref()
-                .map(ServerSideEncryption::from),
+            encryption: s3.server_side_encryption.as_deref().map(ServerSideEncryption::from),
             encryption_key_id: s3.sse_kms_key_id.clone(),
             is_always_multipart: false,
             needs_md5: Arc::default(),
@@ -134,10 +128,7 @@ impl Bucket {
     /// features that large ones need.
     #[must_use]
     pub fn always_multipart(self, is_always_multipart: bool) -> Self {
-        Self {
-            is_always_multipart,
-            ..self
-        }
+        Self { is_always_multipart, ..self }
     }
 
     /// Starts the upload of an object of any size.
@@ -152,11 +143,7 @@ impl Bucket {
 
     async fn list_at_most(&self, folder: &str, max_objects: usize) -> Result<Vec<Listed>, Error> {
         let (mut files, mut count) = (Vec::new(), 0);
-        let call = self
-            .client
-            .list_objects_v2()
-            .bucket(&self.name)
-            .prefix(folder);
+        let call = self.client.list_objects_v2().bucket(&self.name).prefix(folder);
         let mut pages = call.into_paginator().send();
         while let Some(page) = pages.next().await {
             let page = page.map_err(|error| self.failed("listing", folder, &error))?;
@@ -179,7 +166,8 @@ impl Bucket {
     /// The error for a listing with more than `limit` entries.
     fn too_many(&self, entries: &str, folder: &str, limit: usize) -> Error {
         let why = format!(
-            "it has more {entries} than the limit of {limit}. Delete old backups, or use another prefix"
+            "it has more {entries} than the limit of {limit}. Delete old backups, or use another \
+             prefix"
         );
         Error::new(Kind::Other, self.doing("listing", folder), why)
     }
@@ -198,9 +186,7 @@ impl Bucket {
             read.extend_from_slice(&chunk.map_err(|error| broken(error.to_string()))?);
             // A response need not state its length.
             if read.len() as u64 > max_bytes {
-                return Err(broken(format!(
-                    "its size exceeds the limit of {max_bytes} bytes"
-                )));
+                return Err(broken(format!("its size exceeds the limit of {max_bytes} bytes")));
             }
         }
         Ok(read)
@@ -236,33 +222,23 @@ impl Bucket {
         Ok(pieces)
     }
 
-    /// Lets another machine read one object for a few minutes. Returns `None` if the request cannot be
-    /// signed, or if the store is on the loopback interface, as behind a tunnel.
+    /// Lets another machine read one object for a few minutes. Returns `None` if the request cannot
+    /// be signed, or if the store is on the loopback interface, as behind a tunnel.
     pub async fn link(&self, path: &str) -> Option<Link> {
         let lifetime = PresigningConfig::expires_in(LINK_LIFETIME).ok()?;
         let call = self.client.get_object().bucket(&self.name).key(path);
         let request = Box::pin(call.presigned(lifetime)).await.ok()?;
         let url = reqwest::Url::parse(request.uri()).ok()?;
         let host = url.host_str()?.trim_matches(['[', ']']);
-        let is_local = host
-            .parse::<IpAddr>()
-            .is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
-            || host.rsplit('.').next() == Some("localhost");
-        (!is_local).then(|| Link {
-            url: request.uri().to_owned(),
-            ca_pem: self.ca_pem.clone(),
-        })
+        let is_local =
+            host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+                || host.rsplit('.').next() == Some("localhost");
+        (!is_local).then(|| Link { url: request.uri().to_owned(), ca_pem: self.ca_pem.clone() })
     }
 
     /// An object's body and its size in bytes.
     async fn stream(&self, path: &str) -> Result<(ByteStream, u64), Error> {
-        let answer = self
-            .client
-            .get_object()
-            .bucket(&self.name)
-            .key(path)
-            .send()
-            .await;
+        let answer = self.client.get_object().bucket(&self.name).key(path).send().await;
         let answer = answer.map_err(|error| self.failed("reading", path, &error))?;
         let size = u64::try_from(answer.content_length().unwrap_or_default());
         Ok((answer.body, size.unwrap_or_default()))

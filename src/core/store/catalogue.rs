@@ -16,9 +16,6 @@ impl Bucket {
             Err(error) if error.kind == Kind::Denied => None,
             files => Some(files?),
         };
-        Ok(Catalogue::new(
-            self.list(&folder(prefix, cluster)).await?,
-            deltas,
-        ))
+        Ok(Catalogue::new(self.list(&folder(prefix, cluster)).await?, deltas))
     }
 }

@@ -28,11 +28,7 @@ pub struct Checked {
 
 impl Default for Checked {
     fn default() -> Self {
-        Self {
-            hash: Context::new(&SHA256),
-            size: 0,
-            last: Vec::new(),
-        }
+        Self { hash: Context::new(&SHA256), size: 0, last: Vec::new() }
     }
 }
 
@@ -55,10 +51,7 @@ impl Checked {
         stream.update(&self.last);
         let sha256 = self.hash.finish();
         if sha256.as_ref() != self.last {
-            return Err(format!(
-                "its checksum does not match after {} bytes",
-                self.size
-            ));
+            return Err(format!("its checksum does not match after {} bytes", self.size));
         }
         Ok(Content {
             size: self.size,
@@ -79,11 +72,7 @@ pub struct WithChecksum<R> {
 impl<R> WithChecksum<R> {
     /// Wraps the content.
     pub fn new(content: R) -> Self {
-        Self {
-            content,
-            hash: Some(Context::new(&SHA256)),
-            trailer: Cursor::default(),
-        }
+        Self { content, hash: Some(Context::new(&SHA256)), trailer: Cursor::default() }
     }
 }
 
@@ -126,11 +115,7 @@ mod tests {
         let read = WithChecksum::new(&content[..]).read_to_end(&mut appended);
         assert_eq!((read.ok(), &appended), (Some(288), &stream));
         for size in [1, 7, 31, 32, 33, 200, 288] {
-            assert_eq!(
-                check(&stream.chunks(size).collect::<Vec<_>>()),
-                Ok(256),
-                "{size}"
-            );
+            assert_eq!(check(&stream.chunks(size).collect::<Vec<_>>()), Ok(256), "{size}");
         }
         assert!(check(&[&stream[..287]]).is_err(), "cut");
         assert!(check(&[&content]).is_err(), "without a checksum");

@@ -71,16 +71,10 @@ pub(crate) fn decompressed(
     mut reader: impl Read + Send + 'static,
 ) -> io::Result<Box<dyn Read + Send>> {
     let mut start = Vec::new();
-    (&mut reader)
-        .take(MAGIC.len() as u64)
-        .read_to_end(&mut start)?;
+    (&mut reader).take(MAGIC.len() as u64).read_to_end(&mut start)?;
     let is_compressed = start == MAGIC;
     let whole = Cursor::new(start).chain(reader);
-    Ok(if is_compressed {
-        Box::new(zstd::Decoder::new(whole)?)
-    } else {
-        Box::new(whole)
-    })
+    Ok(if is_compressed { Box::new(zstd::Decoder::new(whole)?) } else { Box::new(whole) })
 }
 
 #[cfg(test)]
@@ -103,10 +97,7 @@ mod tests {
     fn reads_compressed_and_uncompressed_streams() {
         for size in [0, 3, 4, 300_000] {
             let content: Vec<u8> = (0..=255).cycle().take(size).collect();
-            assert_eq!(
-                compress(Compression::None, &content),
-                (content.clone(), None)
-            );
+            assert_eq!(compress(Compression::None, &content), (content.clone(), None));
             assert_eq!(read(content.clone()).expect("a plain stream"), content);
             let (frame, frame_size) = compress(Compression::Zstd, &content);
             assert_eq!(frame_size, Some(frame.len() as u64));

@@ -35,12 +35,7 @@ impl NewDelta<'_> {
         content: mpsc::Receiver<Vec<u8>>,
         producer: impl Future<Output = Result<(), E>>,
     ) -> Result<Result<(), E>, Error> {
-        let Self {
-            bucket,
-            folder,
-            entry,
-            ..
-        } = self;
+        let Self { bucket, folder, entry, .. } = self;
         let name = entry.path();
         let (recipients, sealed) =
             recipients(self.encryption, self.credentials, &self.draft, &name).await?;
@@ -62,11 +57,7 @@ impl NewDelta<'_> {
         };
         let (mut sent, result) = tokio::join!(sending, producer);
         if sent.is_ok() && result.is_ok() && !matches!(sealed, Sealed::Recipients(_)) {
-            let manifest = Manifest {
-                sealed,
-                compression: Compression::Zstd,
-                ..self.draft
-            };
+            let manifest = Manifest { sealed, compression: Compression::Zstd, ..self.draft };
             sent = write_manifest(bucket, &format!("{folder}{}", entry.manifest()), manifest).await;
         }
         if sent.is_ok() && result.is_ok() {
@@ -92,10 +83,8 @@ async fn write_manifest(bucket: &Bucket, path: &str, mut manifest: Manifest) -> 
     match bucket.create(path, text).await? {
         Created::New => Ok(()),
         // It may hold the key of another host's delta.
-        Created::Exists => Err(Error::new(
-            Kind::Exists,
-            bucket.doing("writing", path),
-            "it already exists",
-        )),
+        Created::Exists => {
+            Err(Error::new(Kind::Exists, bucket.doing("writing", path), "it already exists"))
+        }
     }
 }

@@ -24,14 +24,11 @@ fn failed(doing: &str, path: &Path, error: &io::Error) -> Error {
         io::ErrorKind::AlreadyExists => Kind::Exists,
         _ => Kind::Other,
     };
-    Error::new(
-        kind,
-        format!("{doing} {}", path.display()),
-        error.to_string(),
-    )
+    Error::new(kind, format!("{doing} {}", path.display()), error.to_string())
 }
 
-/// Creates the missing directories, and syncs each into its parent: a backup is only as durable as its path.
+/// Creates the missing directories, and syncs each into its parent: a backup is only as durable as
+/// its path.
 fn create_directories(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|path| !path.exists()).collect();
     let mut builder = fs::DirBuilder::new();
@@ -60,18 +57,9 @@ impl Directory {
             create_directories(parent).map_err(|error| failed("creating", parent, &error))?;
         }
         let mut options = fs::OpenOptions::new();
-        let file = options
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&unfinished);
+        let file = options.write(true).create(true).truncate(true).mode(0o600).open(&unfinished);
         let file = file.map_err(|error| failed("writing", &path, &error))?;
-        Ok(File {
-            open: file,
-            path,
-            unfinished,
-        })
+        Ok(File { open: file, path, unfinished })
     }
 
     /// Lists the files in the directory, recursively.
@@ -90,17 +78,11 @@ impl Directory {
                 if metadata.is_dir() {
                     open.push(path);
                 } else if let Some(name) = path.strip_prefix(&self.0).ok().and_then(Path::to_str) {
-                    let written = metadata
-                        .modified()
-                        .ok()
-                        .and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+                    let written =
+                        metadata.modified().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
                     let written_s =
                         written.map_or(0, |age| i64::try_from(age.as_secs()).unwrap_or(i64::MAX));
-                    files.push(Listed {
-                        path: name.to_owned(),
-                        size: metadata.len(),
-                        written_s,
-                    });
+                    files.push(Listed { path: name.to_owned(), size: metadata.len(), written_s });
                 }
             }
         }
@@ -140,10 +122,7 @@ impl File {
 
     /// Syncs the file and renames it to its final name.
     pub fn complete(self) -> Result<(), Error> {
-        let done = self
-            .open
-            .sync_all()
-            .and_then(|()| fs::rename(&self.unfinished, &self.path));
+        let done = self.open.sync_all().and_then(|()| fs::rename(&self.unfinished, &self.path));
         let synced = done.and_then(|()| match self.path.parent() {
             Some(parent) => fs::File::open(parent)?.sync_all(),
             None => Ok(()),

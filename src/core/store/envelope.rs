@@ -28,13 +28,9 @@ pub async fn check_envelope(head: &[u8], kms: &Kms) -> Result<(), Error> {
 
 /// The decrypted data key, and the offset of the message.
 async fn data_key(file: &[u8], kms: &Kms) -> Result<(Vec<u8>, usize), Error> {
-    let length = file
-        .first_chunk()
-        .map(|bytes| u32::from_be_bytes(*bytes) as usize);
+    let length = file.first_chunk().map(|bytes| u32::from_be_bytes(*bytes) as usize);
     let key = length.and_then(|length| file.get(4..length.checked_add(4)?));
-    let key = key
-        .ok_or_else(|| damaged("it does not start with a data key"))?
-        .to_vec();
+    let key = key.ok_or_else(|| damaged("it does not start with a data key"))?.to_vec();
     let start = 4 + key.len();
     Ok((kms.decrypt(None, key, None).await?, start))
 }
@@ -51,9 +47,8 @@ fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
         Aad::empty(),
         &mut message,
     );
-    let size = opened
-        .map_err(|_| damaged("it is corrupt or was encrypted with a different key"))?
-        .len();
+    let size =
+        opened.map_err(|_| damaged("it is corrupt or was encrypted with a different key"))?.len();
     message.truncate(size);
     Ok(message)
 }
@@ -83,17 +78,13 @@ mod tests {
         // The whole file, with its data key as KMS encrypted it.
         let cloud = cloud::Cloud::start();
         let guarded = cloud.encrypt(&key);
-        let length = u32::try_from(guarded.len())
-            .expect("a short key")
-            .to_be_bytes();
+        let length = u32::try_from(guarded.len()).expect("a short key").to_be_bytes();
         let credentials = crate::Credentials {
             access_key_id: "ops".to_owned(),
             secret_access_key: "secret".to_owned(),
         };
         let settings = formats::backup::Kms::of("", Some(cloud.endpoint()), None);
-        let kms = Kms::open(&settings, Some(&credentials))
-            .await
-            .expect("a client");
+        let kms = Kms::open(&settings, Some(&credentials)).await.expect("a client");
         let head = [&length[..], &guarded].concat();
         assert_eq!(check_envelope(&head, &kms).await, Ok(()));
         let truncated = &head[..head.len() - 1];

@@ -57,13 +57,7 @@ pub struct Error {
 impl Error {
     /// `doing` names the operation, as in `writing s3://bucket/path`.
     pub fn new(kind: Kind, doing: impl Into<String>, why: impl Into<String>) -> Self {
-        Self {
-            kind,
-            doing: doing.into(),
-            why: why.into(),
-            status: 0,
-            code: Box::default(),
-        }
+        Self { kind, doing: doing.into(), why: why.into(), status: 0, code: Box::default() }
     }
 
     /// Converts an AWS SDK error.
@@ -93,11 +87,7 @@ impl Error {
             }
             _ => chain(error),
         };
-        Self {
-            status,
-            code: code.unwrap_or_default().into(),
-            ..Self::new(kind, doing, why)
-        }
+        Self { status, code: code.unwrap_or_default().into(), ..Self::new(kind, doing, why) }
     }
 
     /// Whether the service does not understand the request, so that a simpler one may succeed.
@@ -152,8 +142,8 @@ impl Error {
             Kind::Locked => "The object can be deleted after its lock expires.",
             Kind::Unreachable => {
                 "Check the address, DNS and the firewall between this machine and the service. If \
-                 the service uses a private CA, set ca_certificate. Behind a proxy, set HTTPS_PROXY on the \
-                 controller, or the proxy block of a schedule."
+                 the service uses a private CA, set ca_certificate. Behind a proxy, set \
+                 HTTPS_PROXY on the controller, or the proxy block of a schedule."
             }
             Kind::Full => "Free some space, or raise the quota.",
             Kind::WrongKey => "Use the private key of one of the backup's recipients.",

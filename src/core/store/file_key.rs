@@ -10,7 +10,8 @@ use crate::{
     identity::parse_identities,
 };
 
-/// The symmetric key that the header of one file wraps for its recipients. It must never be printed.
+/// The symmetric key that the header of one file wraps for its recipients. It must never be
+/// printed.
 #[derive(Clone)]
 pub struct FileKey([u8; FILE_KEY_BYTES]);
 
@@ -20,10 +21,7 @@ impl FileKey {
         let failed = |kind, why: String| Error::new(kind, "decrypting the backup", why);
         let identities = parse_identities(identities)
             .map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
-        let recorder = Recorder {
-            identities,
-            key: Cell::new(None),
-        };
+        let recorder = Recorder { identities, key: Cell::new(None) };
         let file =
             Decryptor::new(head).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
         // This also verifies the header's MAC with the key.

@@ -34,10 +34,7 @@ pub(crate) fn parse_identities(text: &str) -> Result<Vec<Box<dyn Identity>>, Inv
         }
         let classic = x25519::Identity::from_str(line).map(|identity| Box::new(identity) as _);
         let modern = || pq::Identity::from_str(line).map(|identity| Box::new(identity) as _);
-        let invalid = |_| InvalidIdentity::Line {
-            number: index + 1,
-            cause: cause(line),
-        };
+        let invalid = |_| InvalidIdentity::Line { number: index + 1, cause: cause(line) };
         identities.push(classic.or_else(|_| modern()).map_err(invalid)?);
     }
     if identities.is_empty() {
@@ -61,7 +58,8 @@ fn cause(line: &str) -> &'static str {
     } else if starts("-----BEGIN") {
         "starts an SSH or PEM key, which is not supported"
     } else {
-        "is not an age key; pass the content of the file, as in file(\"identity.txt\"), not its path"
+        "is not an age key; pass the content of the file, as in file(\"identity.txt\"), not its \
+         path"
     }
 }
 
@@ -76,10 +74,7 @@ mod tests {
             format!("\u{feff}# created: today\r\n{identity}\r\n"),
             format!("\u{feff}{other}\n\u{feff}{identity}"),
         ] {
-            assert_eq!(
-                check_identity(&text, std::slice::from_ref(&recipient)),
-                Ok(())
-            );
+            assert_eq!(check_identity(&text, std::slice::from_ref(&recipient)), Ok(()));
         }
     }
 
@@ -95,10 +90,7 @@ mod tests {
         ] {
             let checked = check_identity(text, std::slice::from_ref(&recipient));
             let message = checked.expect_err(expected).to_string();
-            assert!(
-                message.contains(expected) && !message.contains("KEY-1"),
-                "{message}"
-            );
+            assert!(message.contains(expected) && !message.contains("KEY-1"), "{message}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Replaces the network with a function, for the simulation. Its clock jumps to the next timer, so a request over a socket
-//! would always time out.
+//! Replaces the network with a function, for the simulation. Its clock jumps to the next timer, so
+//! a request over a socket would always time out.
 
 use std::{cell::RefCell, fmt, sync::Arc};
 
@@ -43,9 +43,7 @@ pub fn serve(server: impl Fn(Request<'_>) -> Response + Send + Sync + 'static) {
 /// A client of this thread's server, if it has one.
 pub(crate) fn client() -> Option<SharedHttpClient> {
     let server = SERVER.with_borrow(Clone::clone)?;
-    Some(http_client_fn(move |_, _| {
-        SharedHttpConnector::new(server.clone())
-    }))
+    Some(http_client_fn(move |_, _| SharedHttpConnector::new(server.clone())))
 }
 
 impl fmt::Debug for Server {
@@ -56,24 +54,15 @@ impl fmt::Debug for Server {
 
 impl HttpConnector for Server {
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
-        let Response {
-            status,
-            mut headers,
-            body,
-        } = self.0(Request {
+        let Response { status, mut headers, body } = self.0(Request {
             method: request.method(),
             uri: request.uri(),
             headers: request.headers().iter().collect(),
-            body: request
-                .body()
-                .bytes()
-                .expect("this crate streams no request body"),
+            body: request.body().bytes().expect("this crate streams no request body"),
         });
         headers.push(("content-length", body.len().to_string()));
-        let mut response = HttpResponse::new(
-            status.try_into().expect("an HTTP status"),
-            SdkBody::from(body),
-        );
+        let mut response =
+            HttpResponse::new(status.try_into().expect("an HTTP status"), SdkBody::from(body));
         for (name, value) in headers {
             response.headers_mut().insert(name, value);
         }

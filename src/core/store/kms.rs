@@ -56,19 +56,11 @@ impl Kms {
         let doing = || format!("encrypting with KMS key {key_id}");
         let call = self.0.encrypt().key_id(key_id).plaintext(Blob::new(secret));
         let call = call.set_encryption_context(Some(to_hash_map(context)));
-        let answer = call
-            .send()
-            .await
-            .map_err(|error| Error::of(doing(), &error))?;
-        let secret = answer
-            .ciphertext_blob()
-            .map(|blob| BASE64_STANDARD.encode(blob));
+        let answer = call.send().await.map_err(|error| Error::of(doing(), &error))?;
+        let secret = answer.ciphertext_blob().map(|blob| BASE64_STANDARD.encode(blob));
         let secret =
             secret.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
-        Ok(KmsCiphertext {
-            key_id: answer.key_id().unwrap_or(key_id).to_owned(),
-            secret,
-        })
+        Ok(KmsCiphertext { key_id: answer.key_id().unwrap_or(key_id).to_owned(), secret })
     }
 
     /// Decrypts a secret. Fails if access is denied or the context differs.
@@ -84,9 +76,8 @@ impl Kms {
         let secret = BASE64_STANDARD
             .decode(&guarded.secret)
             .map_err(|_| broken("the ciphertext is not valid base64"))?;
-        let secret = self
-            .decrypt(Some(&guarded.key_id), secret, Some(to_hash_map(context)))
-            .await?;
+        let secret =
+            self.decrypt(Some(&guarded.key_id), secret, Some(to_hash_map(context))).await?;
         String::from_utf8(secret).map_err(|_| broken("the plaintext is not valid UTF-8"))
     }
 

@@ -26,7 +26,8 @@ const WORK_FACTOR: u8 = 18;
 const MIN_CHARACTERS: usize = 16;
 
 /// Decrypted identities, by their encrypted form and the digest of the passphrase: many backups
-/// share one. The lock is held during scrypt, so that parallel resources do not multiply its memory.
+/// share one. The lock is held during scrypt, so that parallel resources do not multiply its
+/// memory.
 static UNLOCKED: Mutex<BTreeMap<(String, String), String>> = Mutex::new(BTreeMap::new());
 
 /// Why a passphrase is not accepted for new backups. It never quotes the passphrase.
@@ -69,11 +70,7 @@ fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::Enc
     let mut scrypt = scrypt::Recipient::new(passphrase.into());
     scrypt.set_work_factor(work_factor);
     let sealed = age::encrypt(&scrypt, format!("{identity}\n").as_bytes())?;
-    Ok(ProtectedKey {
-        recipient,
-        identity: STANDARD.encode(sealed),
-        passphrase_id: None,
-    })
+    Ok(ProtectedKey { recipient, identity: STANDARD.encode(sealed), passphrase_id: None })
 }
 
 /// Identifies a passphrase among those of the schedule `schedule_id`. Object names depend on the
@@ -102,10 +99,7 @@ fn unlock(identity: String, passphrase: String) -> Result<String, Error> {
     let mut unlocked = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
     let sealed = STANDARD.decode(&identity);
     let sealed = sealed.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
-    let key = (
-        identity,
-        hex::encode(digest(&SHA256, passphrase.as_bytes())),
-    );
+    let key = (identity, hex::encode(digest(&SHA256, passphrase.as_bytes())));
     if let Some(known) = unlocked.get(&key) {
         return Ok(known.clone());
     }
@@ -166,9 +160,6 @@ mod tests {
         assert_eq!(check_passphrase(PASSPHRASE), Ok(()));
         assert_eq!(check_passphrase("hunter2"), Err(InvalidPassphrase::Short));
         let from_file = format!("{PASSPHRASE}\n");
-        assert_eq!(
-            check_passphrase(&from_file),
-            Err(InvalidPassphrase::Control)
-        );
+        assert_eq!(check_passphrase(&from_file), Err(InvalidPassphrase::Control));
     }
 }

@@ -15,7 +15,8 @@ pub fn check_proxy(proxy: &Proxy) -> Result<(), Error> {
 }
 
 /// Whether a URL names the service that issues credentials to an EC2 instance or to a container. It
-/// is always reached directly: a proxy would query that of its own machine, and see the credentials.
+/// is always reached directly: a proxy would query that of its own machine, and see the
+/// credentials.
 pub(crate) fn is_metadata_service(url: &str) -> bool {
     let address = Url::parse(url).ok().and_then(|url| {
         let host = url.host_str()?.trim_matches(['[', ']']);
@@ -64,22 +65,14 @@ mod tests {
             ("10.0.0.1:9000", false),
             ("169.254.169.254.example", false),
         ] {
-            assert_eq!(
-                is_metadata_service(&format!("http://{host}/latest")),
-                expected,
-                "{host}"
-            );
+            assert_eq!(is_metadata_service(&format!("http://{host}/latest")), expected, "{host}");
         }
     }
 
     #[test]
     fn rejects_an_invalid_url_without_quoting_it() {
-        let check = |url: &str| {
-            check_proxy(&Proxy {
-                url: url.to_owned(),
-                no_proxy: String::new(),
-            })
-        };
+        let check =
+            |url: &str| check_proxy(&Proxy { url: url.to_owned(), no_proxy: String::new() });
         for url in ["http://proxy:3128", "https://ops:p%40ss@[fd00::1]:3128/"] {
             assert_eq!(check(url), Ok(()), "{url}");
         }

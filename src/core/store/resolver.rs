@@ -12,9 +12,7 @@ pub(crate) struct Resolver(Arc<TokioResolver>);
 impl Resolver {
     /// Returns `None` if the system's configuration is unusable.
     pub(crate) fn new() -> Option<Self> {
-        dns::system_resolver()
-            .ok()
-            .map(|resolver| Self(Arc::new(resolver)))
+        dns::system_resolver().ok().map(|resolver| Self(Arc::new(resolver)))
     }
 }
 

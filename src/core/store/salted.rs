@@ -1,5 +1,5 @@
-//! Decrypts etcd-ansible's `.enc` backups, which `openssl enc -aes-256-cbc -salt -pbkdf2 -iter 100000`
-//! writes. The cipher is not authenticated: the snapshot's own checksum detects corruption.
+//! Decrypts etcd-ansible's `.enc` backups, which `openssl enc -aes-256-cbc -salt -pbkdf2 -iter
+//! 100000` writes. The cipher is not authenticated: the snapshot's own checksum detects corruption.
 
 use std::{
     io::{self, Cursor, Read},
@@ -46,13 +46,7 @@ impl<R: Read> Salted<R> {
         let salt = header.strip_prefix(PREFIX);
         let salt = salt.ok_or_else(|| failed(Kind::Damaged, "`openssl enc` did not write it"))?;
         let mut derived = [0; KEY_BYTES + BLOCK_BYTES];
-        pbkdf2::derive(
-            PBKDF2_HMAC_SHA256,
-            ITERATIONS,
-            salt,
-            passphrase.as_bytes(),
-            &mut derived,
-        );
+        pbkdf2::derive(PBKDF2_HMAC_SHA256, ITERATIONS, salt, passphrase.as_bytes(), &mut derived);
         let (key, iv) = derived.split_at(KEY_BYTES);
         let key = UnboundCipherKey::new(&AES_256, key).and_then(|key| {
             let context = DecryptionContext::Iv128(FixedLength::try_from(iv)?);
@@ -73,10 +67,7 @@ impl<R: Read> Salted<R> {
         if start.ends_with(&DATABASE_MAGIC) {
             return Ok(());
         }
-        Err(failed(
-            Kind::WrongKey,
-            "the passphrase is incorrect, or it is not an etcd snapshot",
-        ))
+        Err(failed(Kind::WrongKey, "the passphrase is incorrect, or it is not an etcd snapshot"))
     }
 
     /// Decrypts the next chunk. Returns false after the last one.
@@ -85,9 +76,7 @@ impl<R: Read> Salted<R> {
             return Ok(false);
         };
         let mut chunk = Vec::new();
-        (&mut self.sealed)
-            .take(CHUNK_BYTES)
-            .read_to_end(&mut chunk)?;
+        (&mut self.sealed).take(CHUNK_BYTES).read_to_end(&mut chunk)?;
         let mut opened = vec![0; chunk.len() + BLOCK_BYTES];
         let update = if chunk.is_empty() {
             key.finish(&mut opened)
@@ -121,16 +110,15 @@ mod tests {
 
     /// The first 20 bytes of a database and 30 bytes of 7, encrypted by OpenSSL 3 with the
     /// passphrase `sésame`.
-    const SEALED: &str = "53616c7465645f5f3c32a2c84a0a4b3036cef37fd6f3810e2139b5eaef1f10906ad50bf1f4573fbd\
-        5fdacd051d9dc6ec89b0496f679467f9529d9e4bf31e7a4c61419b5993bf8556a3079455646e4158";
+    const SEALED: &str = "53616c7465645f5f3c32a2c84a0a4b3036cef37fd6f3810e2139b5eaef1f10906ad50bf1f\
+                          4573fbd5fdacd051d9dc6ec89b0496f679467f9529d9e4bf31e7a4c61419b5993bf8556a3\
+                          079455646e4158";
 
     fn open(sealed: &[u8], passphrase: &str) -> Result<Vec<u8>, Kind> {
         let reader = || Salted::new(sealed, passphrase).map_err(|error| error.kind);
         reader()?.check().map_err(|error| error.kind)?;
         let mut content = Vec::new();
-        reader()?
-            .read_to_end(&mut content)
-            .map_err(|_| Kind::Damaged)?;
+        reader()?.read_to_end(&mut content).map_err(|_| Kind::Damaged)?;
         Ok(content)
     }
 
@@ -141,11 +129,7 @@ mod tests {
         assert_eq!(content[20..], [7; 30]);
         assert_eq!(open(&sealed, "sesame"), Err(Kind::WrongKey));
         for size in [0, 15, 17, sealed.len() - 1] {
-            assert_eq!(
-                open(&sealed[..size], "sésame"),
-                Err(Kind::Damaged),
-                "{size}"
-            );
+            assert_eq!(open(&sealed[..size], "sésame"), Err(Kind::Damaged), "{size}");
         }
         assert_eq!(open(&sealed[1..], "sésame"), Err(Kind::Damaged));
     }

@@ -29,9 +29,9 @@ fn recipients(texts: &[String]) -> Result<Vec<Box<dyn Recipient>>, InvalidRecipi
     let one = |text: &String| -> Result<Box<dyn Recipient>, InvalidRecipient> {
         if text.to_uppercase().starts_with("AGE-SECRET-KEY-") {
             // Never quote it, because it decrypts all backups.
-            let why = "an entry is a secret key (AGE-SECRET-KEY-…), not a recipient. The key is now \
-                 exposed in a configuration, so generate a new one and use its public key, which \
-                 `age-keygen -y` prints";
+            let why = "an entry is a secret key (AGE-SECRET-KEY-…), not a recipient. The key is \
+                       now exposed in a configuration, so generate a new one and use its public \
+                       key, which `age-keygen -y` prints";
             return Err(InvalidRecipient(why.to_owned()));
         }
         #[expect(deprecated, reason = "Debian 12's age supports only X25519 recipients")]
@@ -54,9 +54,7 @@ pub fn check_recipients(texts: &[String]) -> Result<(), InvalidRecipient> {
 
 fn encryptor(texts: &[String]) -> Result<Encryptor, InvalidRecipient> {
     let recipients = recipients(texts)?;
-    let all = recipients
-        .iter()
-        .map(|recipient| &**recipient as &dyn Recipient);
+    let all = recipients.iter().map(|recipient| &**recipient as &dyn Recipient);
     Encryptor::with_recipients(all).map_err(|error| InvalidRecipient(error.to_string()))
 }
 
@@ -64,10 +62,7 @@ fn encryptor(texts: &[String]) -> Result<Encryptor, InvalidRecipient> {
 pub(crate) fn new_identity() -> (String, String) {
     #[expect(deprecated, reason = "Debian 12's age supports only X25519 identities")]
     let identity = x25519::Identity::generate();
-    (
-        identity.to_string().expose_secret().to_owned(),
-        identity.to_public().to_string(),
-    )
+    (identity.to_string().expose_secret().to_owned(), identity.to_public().to_string())
 }
 
 /// An identity that exists only in this process's memory.
@@ -122,14 +117,8 @@ impl Sealer {
     ) -> Result<Self, Error> {
         let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
         let encryptor = encryptor(recipients).map_err(|error| failed(error.to_string()))?;
-        let parts = Parts {
-            part_size,
-            part: Vec::new(),
-            to: parts,
-        };
-        let writer = encryptor
-            .wrap_output(parts)
-            .map_err(|error| failed(error.to_string()))?;
+        let parts = Parts { part_size, part: Vec::new(), to: parts };
+        let writer = encryptor.wrap_output(parts).map_err(|error| failed(error.to_string()))?;
         Ok(Self(writer))
     }
 
@@ -192,11 +181,7 @@ pub struct Pieces<P = Vec<u8>> {
 impl<P: Default> Pieces<P> {
     /// Wraps the receiving end of the channel.
     pub fn new(pieces: mpsc::Receiver<io::Result<P>>) -> Self {
-        Self {
-            from: pieces,
-            piece: P::default(),
-            read: 0,
-        }
+        Self { from: pieces, piece: P::default(), read: 0 }
     }
 }
 
@@ -224,9 +209,7 @@ pub fn copy_in_pieces(
     const PIECE_BYTES: usize = 256 << 10;
     loop {
         let mut piece = Vec::with_capacity(PIECE_BYTES);
-        let count = (&mut content)
-            .take(PIECE_BYTES as u64)
-            .read_to_end(&mut piece)?;
+        let count = (&mut content).take(PIECE_BYTES as u64).read_to_end(&mut piece)?;
         if count == 0 || !sink(piece) {
             return Ok(());
         }
@@ -276,10 +259,9 @@ impl Opened {
             Decryptor::new(reader).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
         let opened = decryptor.decrypt(identities.iter().map(|identity| &**identity));
         opened.map_err(|error| match error {
-            age::DecryptError::NoMatchingKeys => failed(
-                Kind::WrongKey,
-                "it was not encrypted to this identity".to_owned(),
-            ),
+            age::DecryptError::NoMatchingKeys => {
+                failed(Kind::WrongKey, "it was not encrypted to this identity".to_owned())
+            }
             error => failed(Kind::Damaged, error.to_string()),
         })
     }
@@ -291,8 +273,8 @@ impl Read for Opened {
     }
 }
 
-/// Checks that an identity file decrypts what is encrypted for `recipients`. If those are invalid or there are none, it
-/// checks only the file.
+/// Checks that an identity file decrypts what is encrypted for `recipients`. If those are invalid
+/// or there are none, it checks only the file.
 ///
 /// # Errors
 /// The text is not an identity file, or is that of other recipients.
@@ -327,9 +309,7 @@ mod tests {
         drop(sender);
         let mut opened = Opened::new(receiver, identity).map_err(|error| error.to_string())?;
         let mut content = Vec::new();
-        opened
-            .read_to_end(&mut content)
-            .map_err(|error| error.to_string())?;
+        opened.read_to_end(&mut content).map_err(|error| error.to_string())?;
         Ok(content)
     }
 
@@ -339,10 +319,7 @@ mod tests {
         let content: Vec<u8> = (0..=255).cycle().take(100_000).collect();
         let sealed = parts(&content, std::slice::from_ref(&recipient));
         assert!(sealed.iter().rev().skip(1).all(|part| part.len() == 1000));
-        assert_eq!(
-            open(sealed.clone(), &format!("# made today\n{identity}\n")),
-            Ok(content)
-        );
+        assert_eq!(open(sealed.clone(), &format!("# made today\n{identity}\n")), Ok(content));
         let (other, _) = new_identity();
         let wrong = open(sealed.clone(), &other).expect_err("another identity");
         assert!(wrong.contains("not encrypted to this identity"), "{wrong}");
@@ -357,13 +334,9 @@ mod tests {
     fn rejects_an_identity_as_a_recipient_without_quoting_it() {
         let (identity, recipient) = new_identity();
         assert_eq!(check_recipients(&[recipient]), Ok(()));
-        let refused = check_recipients(std::slice::from_ref(&identity))
-            .expect_err("a secret")
-            .to_string();
-        assert!(
-            refused.contains("secret") && !refused.contains(&identity),
-            "{refused}"
-        );
+        let refused =
+            check_recipients(std::slice::from_ref(&identity)).expect_err("a secret").to_string();
+        assert!(refused.contains("secret") && !refused.contains(&identity), "{refused}");
         assert!(check_recipients(&["ops@example.com".to_owned()]).is_err());
     }
 }

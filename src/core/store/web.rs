@@ -39,10 +39,7 @@ pub fn client_through(
     client
         .connect_timeout(Duration::from_secs(10))
         .read_timeout(read_timeout)
-        .user_agent(concat!(
-            "terraform-provider-etcd/",
-            env!("CARGO_PKG_VERSION")
-        ))
+        .user_agent(concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION")))
         .redirect(redirect::Policy::custom(follow))
         .tls_backend_preconfigured(tls(ca)?)
         .build()

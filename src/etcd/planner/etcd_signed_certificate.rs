@@ -16,7 +16,8 @@ use crate::{
 pub const READY: &str = "ready";
 
 /// Signs a certificate signing request for a client that is not an SSH host, such as a
-/// [pod](../guides/certificates.md#certificates-for-pods). The private key stays with the client, and the provider sets all names.
+/// [pod](../guides/certificates.md#certificates-for-pods). The private key stays with the client,
+/// and the provider sets all names.
 ///
 /// ~> **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -24,13 +25,18 @@ pub const READY: &str = "ready";
 pub struct Config {
     #[tf(computed, description = ID)]
     pub id: Attr<String>,
-    #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
+    #[tf(
+        description = format!(
+            "The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"
+        )
+    )]
     pub cluster: Attr<ClusterHandle>,
-    /// PEM-encoded certificate signing request. Only its public key is used, which must be RSA with at least 2048 bits,
-    /// ECDSA on P-256 or P-384, or Ed25519.
+    /// PEM-encoded certificate signing request. Only its public key is used, which must be RSA with
+    /// at least 2048 bits, ECDSA on P-256 or P-384, or Ed25519.
     pub csr: Attr<String>,
-    /// Common name of the certificate, which is the client's etcd user if authentication is enabled. Set it to `""` for
-    /// none. `root` and other names under `etcd.internal` are reserved. Default: `<cluster>.client.etcd.internal`.
+    /// Common name of the certificate, which is the client's etcd user if authentication is
+    /// enabled. Set it to `""` for none. `root` and other names under `etcd.internal` are reserved.
+    /// Default: `<cluster>.client.etcd.internal`.
     #[tf(optional)]
     pub common_name: Attr<String>,
     /// Lifetime of the certificate, from `1h` to `26280h`. Default: `17520h` (two years).
@@ -57,7 +63,8 @@ pub struct Issued {
     /// When the certificate or its intermediate expires, in RFC 3339 format.
     #[tf(computed)]
     pub expires_at: Attr<String>,
-    /// When two thirds of that time have passed, in RFC 3339 format. From then on, an apply reissues the certificate.
+    /// When two thirds of that time have passed, in RFC 3339 format. From then on, an apply
+    /// reissues the certificate.
     #[tf(computed)]
     pub renew_at: Attr<String>,
     /// `ready`, `renewal is due` or `expired`, as of the last refresh.
@@ -116,10 +123,7 @@ impl Config {
         }
         let common_name = common_name::read(self.common_name.as_deref(), cluster, problems);
         let lifetime_s = read_lifetime(self.certificate_lifetime.as_deref(), problems)?;
-        (!problems.has_errors()).then_some(Desired {
-            common_name,
-            lifetime_s,
-        })
+        (!problems.has_errors()).then_some(Desired { common_name, lifetime_s })
     }
 }
 
@@ -160,10 +164,7 @@ mod tests {
     use crate::etcd_step_ca::fixture::{config, read};
 
     fn refusals(common_name: &str, issuer: &Issuer) -> Vec<String> {
-        let config = Config {
-            common_name: common_name.into(),
-            ..Config::default()
-        };
+        let config = Config { common_name: common_name.into(), ..Config::default() };
         let mut problems = Problems::default();
         let desired = config.read(&Name::parse("k8s").expect("a name"), issuer, &mut problems);
         assert_eq!(desired.is_none(), problems.has_errors());
@@ -179,10 +180,7 @@ mod tests {
             assert_eq!(refusals(name, &issuer), ["Reserved common name"]);
         }
         issuer.directory.clear();
-        assert_eq!(
-            refusals("app", &issuer),
-            ["The cluster's CA is not managed by this provider"]
-        );
+        assert_eq!(refusals("app", &issuer), ["The cluster's CA is not managed by this provider"]);
     }
 
     #[test]

@@ -15,10 +15,7 @@ pub(crate) fn key(text: &str) -> NodeKey {
 }
 
 pub(crate) fn node(host: &str) -> NodeConfig {
-    NodeConfig {
-        host: host.to_owned(),
-        ..NodeConfig::default()
-    }
+    NodeConfig { host: host.to_owned(), ..NodeConfig::default() }
 }
 
 /// Node 1 on 10.0.1.11, and so on.

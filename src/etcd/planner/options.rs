@@ -81,8 +81,7 @@ impl EtcdOption {
 
     /// Whether it is one of the `feature-gates` that 3.6 introduced.
     fn is_gate(&self) -> bool {
-        self.name
-            .starts_with(|first: char| first.is_ascii_uppercase())
+        self.name.starts_with(|first: char| first.is_ascii_uppercase())
     }
 
     const fn new(name: &'static str, source: Source, value: Value, about: &'static str) -> Self {
@@ -159,9 +158,7 @@ fn attributes() -> impl Iterator<Item = (AttributeName, &'static EtcdOption)> {
 
 /// Whether only the first start of a member reads the option.
 pub(crate) fn is_for_first_start(name: &str) -> bool {
-    OPTIONS
-        .iter()
-        .any(|option| option.name == name && !option.needs_restart)
+    OPTIONS.iter().any(|option| option.name == name && !option.needs_restart)
 }
 
 /// Finds an option by any current or former name, as a flag or in the configuration file.
@@ -181,8 +178,8 @@ const fn at_least(min: u64) -> Value {
     Value::Number(min, value::LARGEST)
 }
 
-const V2: &str = "the v2 API is disabled, because snapshots omit its data and etcd 3.6 does not start with \
-     such data";
+const V2: &str = "the v2 API is disabled, because snapshots omit its data and etcd 3.6 does not \
+                  start with such data";
 const JOURNAL: &str = "logs go to the systemd journal, which rotates them";
 const TLS: &str = "TLS is always enabled, with certificates that the provider manages";
 const COMMAND_LINE: &str = "etcd accepts it only on the command line";
@@ -192,11 +189,7 @@ const COMMAND_LINE: &str = "etcd accepts it only on the command line";
 const OPTIONS: &[EtcdOption] = &[
     managed("initial-cluster", "it is derived from nodes").at_first_start(),
     managed("initial-cluster-token", "it is generated for each cluster").at_first_start(),
-    managed(
-        "initial-cluster-state",
-        "it is derived from the live cluster",
-    )
-    .at_first_start(),
+    managed("initial-cluster-state", "it is derived from the live cluster").at_first_start(),
     managed("name", "it is derived from name and the node key"),
     managed("data-dir", "use data_dir"),
     managed("listen-client-urls", "use address and client_port"),
@@ -264,10 +257,7 @@ const OPTIONS: &[EtcdOption] = &[
     )
     .since_patch(8)
     .default("TLS1.2"),
-    managed(
-        "listen-metrics-urls",
-        "use metrics_port and metrics_address",
-    ),
+    managed("listen-metrics-urls", "use metrics_port and metrics_address"),
     extra(
         "enable-grpc-gateway",
         Value::Bool,
@@ -297,16 +287,8 @@ const OPTIONS: &[EtcdOption] = &[
          before they learn the limit.",
     )
     .since_patch(5),
-    extra(
-        "max-wals",
-        NUMBER,
-        "Maximum number of WAL files to keep; `0` keeps all.",
-    ),
-    extra(
-        "max-snapshots",
-        NUMBER,
-        "Maximum number of Raft snapshot files to keep; `0` keeps all.",
-    ),
+    extra("max-wals", NUMBER, "Maximum number of WAL files to keep; `0` keeps all."),
+    extra("max-snapshots", NUMBER, "Maximum number of Raft snapshot files to keep; `0` keeps all."),
     extra(
         "max-learners",
         at_least(1),
@@ -318,17 +300,8 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Bool,
         "Whether a starting member shortens the wait for its first election.",
     ),
-    extra(
-        "log-level",
-        Value::Word(&value::LOG_LEVELS),
-        "Minimum level of log messages.",
-    ),
-    extra(
-        "log-format",
-        Value::Word(&["json", "console"]),
-        "Format of log messages.",
-    )
-    .since(6),
+    extra("log-level", Value::Word(&value::LOG_LEVELS), "Minimum level of log messages."),
+    extra("log-format", Value::Word(&["json", "console"]), "Format of log messages.").since(6),
     extra(
         "metrics",
         Value::Word(&["basic", "extensive"]),
@@ -365,26 +338,10 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Word(&["array", "map"]),
         "Data structure in which bbolt tracks free pages.",
     ),
-    extra(
-        "enable-pprof",
-        Value::Bool,
-        "Serves Go profiling data at `/debug/pprof/`.",
-    ),
-    extra(
-        "host-whitelist",
-        Value::Text,
-        "Host names that are accepted in plain HTTP requests.",
-    ),
-    extra(
-        "cors",
-        Value::Origins,
-        "Origins that are allowed for cross-origin requests.",
-    ),
-    extra(
-        "auth-token",
-        Value::Token,
-        "Type and parameters of authentication tokens.",
-    ),
+    extra("enable-pprof", Value::Bool, "Serves Go profiling data at `/debug/pprof/`."),
+    extra("host-whitelist", Value::Text, "Host names that are accepted in plain HTTP requests."),
+    extra("cors", Value::Origins, "Origins that are allowed for cross-origin requests."),
+    extra("auth-token", Value::Token, "Type and parameters of authentication tokens."),
     extra(
         "auth-token-ttl",
         at_least(1),
@@ -400,12 +357,8 @@ const OPTIONS: &[EtcdOption] = &[
         Value::List(&value::CIPHER_SUITES),
         "Cipher suites for TLS 1.2. The members have ECDSA keys.",
     ),
-    extra(
-        "tls-max-version",
-        Value::Word(&["TLS1.2", "TLS1.3"]),
-        "Maximum TLS version.",
-    )
-    .since_patch(8),
+    extra("tls-max-version", Value::Word(&["TLS1.2", "TLS1.3"]), "Maximum TLS version.")
+        .since_patch(8),
     extra(
         "compaction-batch-limit",
         NUMBER,
@@ -469,24 +422,12 @@ const OPTIONS: &[EtcdOption] = &[
         "Interval between status checks during a downgrade.",
     )
     .formerly("experimental-downgrade-check-time"),
-    extra(
-        "enable-distributed-tracing",
-        Value::Bool,
-        "Enables OpenTelemetry tracing.",
-    )
-    .formerly("experimental-enable-distributed-tracing"),
-    extra(
-        "distributed-tracing-address",
-        Value::Text,
-        "Host and port of the trace collector.",
-    )
-    .formerly("experimental-distributed-tracing-address"),
-    extra(
-        "distributed-tracing-service-name",
-        Value::Text,
-        "Service name in traces.",
-    )
-    .formerly("experimental-distributed-tracing-service-name"),
+    extra("enable-distributed-tracing", Value::Bool, "Enables OpenTelemetry tracing.")
+        .formerly("experimental-enable-distributed-tracing"),
+    extra("distributed-tracing-address", Value::Text, "Host and port of the trace collector.")
+        .formerly("experimental-distributed-tracing-address"),
+    extra("distributed-tracing-service-name", Value::Text, "Service name in traces.")
+        .formerly("experimental-distributed-tracing-service-name"),
     extra(
         "distributed-tracing-sampling-rate",
         Value::Number(0, 1_000_000),
@@ -533,12 +474,8 @@ const OPTIONS: &[EtcdOption] = &[
         "Renews leases without waiting for pending entries to be applied.",
     )
     .since(7),
-    extra(
-        "PriorityRequest",
-        Value::Bool,
-        "Gives priority to critical requests under overload.",
-    )
-    .since(7),
+    extra("PriorityRequest", Value::Bool, "Gives priority to critical requests under overload.")
+        .since(7),
     managed("wal-dir", "use wal_dir"),
     managed(
         "listen-client-http-urls",
@@ -551,19 +488,10 @@ const OPTIONS: &[EtcdOption] = &[
     managed("enable-log-rotation", JOURNAL),
     managed("log-rotation-config-json", JOURNAL),
     managed("memory-mlock", "the unit does not permit locking memory"),
-    managed(
-        "distributed-tracing-instance-id",
-        "it would be the same for all members",
-    ),
+    managed("distributed-tracing-instance-id", "it would be the same for all members"),
     managed("socket-*", "members never share a port"),
-    managed(
-        "unsafe-no-fsync",
-        "a power loss would lose acknowledged writes",
-    ),
-    managed(
-        "force-new-cluster",
-        "it would destroy a cluster that has quorum",
-    ),
+    managed("unsafe-no-fsync", "a power loss would lose acknowledged writes"),
+    managed("force-new-cluster", "it would destroy a cluster that has quorum"),
     managed("raft-*", COMMAND_LINE),
     managed("client-crl-file", COMMAND_LINE),
     managed("peer-crl-file", COMMAND_LINE),

@@ -131,10 +131,7 @@ fn flags_variables_and_yaml_give_the_same_options() {
         (directory, random.number(), random.flag())
     };
     check(300, generate, |(directory, quota, is_joined)| {
-        let options = [
-            ("data-dir", directory.clone()),
-            ("quota-backend-bytes", quota.to_string()),
-        ];
+        let options = [("data-dir", directory.clone()), ("quota-backend-bytes", quota.to_string())];
         let [mut by_flags, mut by_variables, mut by_file] = [(); 3].map(|()| Process::default());
         by_flags.arguments.push("etcd".to_owned());
         for (name, value) in &options {
@@ -159,14 +156,12 @@ fn flags_variables_and_yaml_give_the_same_options() {
 
 #[test]
 fn a_damaged_configuration_file_yields_only_printable_options() {
-    let sample = "name: \"a\\tb\"\nquota-backend-bytes: 8e9\ngrpc-keepalive-interval: 7200000000000\n\
-        cipher-suites: [a, 'b']\nclient-transport-security: &tls\n  cert-file: /a.crt\n  auto-tls: no\n\
-        peer-transport-security:\n  <<: *tls\n  allowed-cn: >\n    peer\n";
+    let sample = "name: \"a\\tb\"\nquota-backend-bytes: 8e9\ngrpc-keepalive-interval: \
+                  7200000000000\ncipher-suites: [a, 'b']\nclient-transport-security: &tls\n  \
+                  cert-file: /a.crt\n  auto-tls: no\npeer-transport-security:\n  <<: *tls\n  \
+                  allowed-cn: >\n    peer\n";
     check_mutations(1000, &[sample], |text| {
-        let options = options_of(&Process {
-            configuration: text.to_owned(),
-            ..Process::default()
-        });
+        let options = options_of(&Process { configuration: text.to_owned(), ..Process::default() });
         for (name, value) in &options {
             assert!(!name.contains(char::is_control) && !value.contains(char::is_control));
         }

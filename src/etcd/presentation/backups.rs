@@ -45,16 +45,10 @@ pub fn runs(runs: &[BackupRun]) -> String {
         ]
     });
     let messages = runs.iter().flat_map(|run| {
-        let warnings = run
-            .warnings
-            .iter()
-            .map(|text| ("warning", &run.cluster, text));
+        let warnings = run.warnings.iter().map(|text| ("warning", &run.cluster, text));
         warnings.chain(run.error.iter().map(|text| ("error", &run.cluster, text)))
     });
-    with_messages(
-        table(["CLUSTER", "SCHEDULE", "HOST", "BACKUP"], rows),
-        messages,
-    )
+    with_messages(table(["CLUSTER", "SCHEDULE", "HOST", "BACKUP"], rows), messages)
 }
 
 /// One row for each location, followed by its backups if `is_detailed`, and by the errors.
@@ -62,37 +56,24 @@ pub fn listings(listings: &[BackupListing], is_detailed: bool, now: Timestamp) -
     let rows = listings.iter().map(|listing| {
         let latest = listing.backups.first();
         let known = |text: String| {
-            if listing.error.is_some() {
-                "?".to_owned()
-            } else {
-                text
-            }
+            if listing.error.is_some() { "?".to_owned() } else { text }
         };
         [
             listing.cluster.clone(),
-            known(or_dash(
-                latest.map(|backup| ago(backup.taken_at.0, now.0)).as_ref(),
-            )),
-            known(or_dash(
-                latest.map(|backup| size(backup.size_bytes)).as_ref(),
-            )),
+            known(or_dash(latest.map(|backup| ago(backup.taken_at.0, now.0)).as_ref())),
+            known(or_dash(latest.map(|backup| size(backup.size_bytes)).as_ref())),
             known(listing.count.to_string()),
             known(size(listing.total_bytes)),
             location(listing),
         ]
     });
-    let mut text = table(
-        ["CLUSTER", "LATEST", "SIZE", "BACKUPS", "TOTAL", "LOCATION"],
-        rows,
-    );
+    let mut text = table(["CLUSTER", "LATEST", "SIZE", "BACKUPS", "TOTAL", "LOCATION"], rows);
     for listing in listings {
         if !is_detailed || listing.backups.is_empty() {
             continue;
         }
-        let backups = table(
-            ["TAKEN", "SIZE", "RESTORE TEST", "PATH"],
-            listing.backups.iter().map(row),
-        );
+        let backups =
+            table(["TAKEN", "SIZE", "RESTORE TEST", "PATH"], listing.backups.iter().map(row));
         let _ = write!(text, "\n{}\n{backups}", location(listing));
         if let older @ 1.. = listing.count.saturating_sub(listing.backups.len() as u64) {
             let _ = writeln!(text, "and {older} older (see --limit)");
@@ -134,12 +115,7 @@ fn row(backup: &StoredBackup) -> [String; 4] {
         Some(true) => "passed",
         Some(false) => "failed",
     };
-    [
-        backup.taken_at.to_string(),
-        size(backup.size_bytes),
-        test.to_owned(),
-        backup.path.clone(),
-    ]
+    [backup.taken_at.to_string(), size(backup.size_bytes), test.to_owned(), backup.path.clone()]
 }
 
 #[cfg(test)]

@@ -69,9 +69,7 @@ pub(crate) fn every_health() -> Fleet {
     };
     let warnings = |drift: &[String]| -> Vec<Symptom> {
         let sentences = drift.iter();
-        sentences
-            .map(|sentence| problem(Health::Warning, sentence))
-            .collect()
+        sentences.map(|sentence| problem(Health::Warning, sentence)).collect()
     };
 
     let mut events = degraded("events");
@@ -102,10 +100,7 @@ pub(crate) fn every_health() -> Fleet {
         health: Health::Unknown,
         members: staging.members,
         quota_bytes: staging.quota_bytes,
-        problems: vec![problem(
-            Health::Unknown,
-            "3 of 3 hosts could not be reached",
-        )],
+        problems: vec![problem(Health::Unknown, "3 of 3 hosts could not be reached")],
         ..Cluster::default()
     };
     fleet(vec![billing, events, healthy("k8s"), staging])

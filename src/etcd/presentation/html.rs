@@ -1,4 +1,5 @@
-//! The status report as a self-contained HTML page. `maud` escapes every value, including those that come from hosts.
+//! The status report as a self-contained HTML page. `maud` escapes every value, including those
+//! that come from hosts.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use planner::etcd_status::{
@@ -54,10 +55,7 @@ pub fn page(fleet: &Fleet) -> String {
 
 fn header(fleet: &Fleet) -> Markup {
     let clusters = &fleet.clusters;
-    let ready = clusters
-        .iter()
-        .filter(|cluster| cluster.health == Health::Ready)
-        .count();
+    let ready = clusters.iter().filter(|cluster| cluster.health == Health::Ready).count();
     let healthy: usize = clusters.iter().map(|cluster| cluster.healthy_members).sum();
     let members: usize = clusters.iter().map(|cluster| cluster.members.len()).sum();
     let bytes: u64 = clusters.iter().map(|cluster| cluster.database_bytes).sum();
@@ -92,7 +90,8 @@ fn badge(health: Health) -> Markup {
     html! { span class={ "health " (health) } { (symbol(health)) " " (health) } }
 }
 
-/// On a narrow screen the stylesheet turns each row into a card, and labels the cells with `data-title`.
+/// On a narrow screen the stylesheet turns each row into a card, and labels the cells with
+/// `data-title`.
 fn table(table: &Table) -> Markup {
     html! {
         table {
@@ -121,7 +120,8 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
             summary {
                 (badge(cluster.health)) " " strong { (cluster.name) } " "
                 span.quiet {
-                    (count(cluster.members.len(), "member")) ", fault tolerance " (cluster.tolerated_failures)
+                    (count(cluster.members.len(), "member"))
+                    ", fault tolerance " (cluster.tolerated_failures)
                 }
             }
             div {
@@ -135,7 +135,8 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                             (cluster.without_backup("none yet"))
                         }
                         @if let Some(point) = backup.recovery_point {
-                            ". Recovery point: " (ago(point.at.0, now.0)) " (revision " (point.revision) ")"
+                            ". Recovery point: " (ago(point.at.0, now.0))
+                            " (revision " (point.revision) ")"
                         }
                     }
                 }
@@ -143,7 +144,10 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                     p { "Last backup: " (cluster.without_backup("none (no backup schedule)")) }
                 }
                 @if let Some(next) = &cluster.next_expiry {
-                    p { "Next expiry: the " (next.role) " certificate of node " (next.node) ", at " (next.at) }
+                    p {
+                        "Next expiry: the " (next.role) " certificate of node " (next.node)
+                        ", at " (next.at)
+                    }
                 }
             }
         }
@@ -185,9 +189,6 @@ mod tests {
         cluster.versions = vec!["<script>alert(\"x\")</script>".to_owned()];
         let page = page(&fleet(vec![cluster]));
         assert!(!page.contains("<script"), "{page}");
-        assert!(
-            page.contains("&lt;script&gt;alert(&quot;x&quot;)"),
-            "{page}"
-        );
+        assert!(page.contains("&lt;script&gt;alert(&quot;x&quot;)"), "{page}");
     }
 }

@@ -1,4 +1,5 @@
-//! Renders the planner's status reports for terminals and browsers, and generates the monitoring configuration.
+//! Renders the planner's status reports for terminals and browsers, and generates the monitoring
+//! configuration.
 //!
 //! This crate only formats. It performs no I/O, and the planner decides what is healthy.
 

@@ -37,17 +37,8 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
             text_or(joined(&cluster.versions), "unknown"),
             text_or(database, "unknown"),
             text_or(joined(&cluster.alarms), "none"),
-            text_or(
-                cluster
-                    .next_expiry
-                    .as_ref()
-                    .map(|next| until(next.at.0, now.0)),
-                "unknown",
-            ),
-            text_or(
-                last_backup.map(|at| ago(at.0, now.0)),
-                cluster.without_backup("none"),
-            ),
+            text_or(cluster.next_expiry.as_ref().map(|next| until(next.at.0, now.0)), "unknown"),
+            text_or(last_backup.map(|at| ago(at.0, now.0)), cluster.without_backup("none")),
             text_or((drift > 0).then(|| drift.to_string()), "none"),
         ]
     };
@@ -75,10 +66,7 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
             authority.name.as_str().into(),
             authority.host.as_str().into(),
             authority.consumers.len().to_string().into(),
-            text_or(
-                authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)),
-                "unknown",
-            ),
+            text_or(authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)), "unknown"),
         ]
     };
     Table {
@@ -94,24 +82,13 @@ pub(crate) fn members(cluster: &Cluster, now: Timestamp) -> Table {
             member.host.as_str().into(),
             member.role.into(),
             member.version.as_str().into(),
-            text_or(
-                (member.database_bytes > 0).then(|| size(member.database_bytes)),
-                "",
-            ),
+            text_or((member.database_bytes > 0).then(|| size(member.database_bytes)), ""),
             text_or(member.up_since.map(|at| duration(now.0 - at.0)), ""),
             member.client_url.as_str().into(),
         ]
     };
     Table {
-        columns: &[
-            "Node",
-            "Host",
-            "Role",
-            "Version",
-            "Database",
-            "Uptime",
-            "Client URL",
-        ],
+        columns: &["Node", "Host", "Role", "Version", "Database", "Uptime", "Client URL"],
         rows: cluster.members.iter().map(row).collect(),
     }
 }

@@ -11,7 +11,8 @@ use crate::{
     tables::{self, Cell, Table},
 };
 
-const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#quorum-is-lost";
+const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/\
+                                 docs/guides/when-hosts-die.md#quorum-is-lost";
 
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {
@@ -34,20 +35,11 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
         cluster.members.len(),
         cluster.tolerated_failures
     );
-    let database = format!(
-        "{} of {}",
-        size(cluster.database_bytes),
-        size(cluster.quota_bytes)
-    );
+    let database = format!("{} of {}", size(cluster.database_bytes), size(cluster.quota_bytes));
     let expiry = cluster.next_expiry.as_ref().map_or_else(
         || "unknown".to_owned(),
         |next| {
-            format!(
-                "{} ({} certificate of node {})",
-                until(next.at.0, now.0),
-                next.role,
-                next.node
-            )
+            format!("{} ({} certificate of node {})", until(next.at.0, now.0), next.role, next.node)
         },
     );
     let mut fields = vec![
@@ -58,10 +50,9 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
         field("Next expiry", expiry),
     ];
     for backup in &cluster.backups {
-        let age = backup.verified_at.map_or_else(
-            || cluster.without_backup("none yet").to_owned(),
-            |at| ago(at.0, now.0),
-        );
+        let age = backup
+            .verified_at
+            .map_or_else(|| cluster.without_backup("none yet").to_owned(), |at| ago(at.0, now.0));
         let value = format!("{age} (schedule {}, {})", backup.schedule, backup.location);
         fields.push(field("Last backup", value));
         if let Some(point) = backup.recovery_point {
@@ -72,15 +63,10 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
     if cluster.backups.is_empty() {
         fields.push(field(
             "Last backup",
-            cluster
-                .without_backup("none (no backup schedule)")
-                .to_owned(),
+            cluster.without_backup("none (no backup schedule)").to_owned(),
         ));
     }
-    let mut sections = vec![
-        grid(&fields, style),
-        table(tables::members(cluster, now), style),
-    ];
+    let mut sections = vec![grid(&fields, style), table(tables::members(cluster, now), style)];
     sections.extend(problems(&cluster.problems, style));
     sections.join("\n")
 }
@@ -89,7 +75,8 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
 pub fn diagnosis(cluster: &str, findings: &[Finding], cli: &str, style: Style) -> String {
     if findings.is_empty() {
         return format!(
-            "No problems found in cluster {cluster}. Checked members, disks, clocks, certificates, ports and backups.\n"
+            "No problems found in cluster {cluster}. Checked members, disks, clocks, \
+             certificates, ports and backups.\n"
         );
     }
     let mut rows = Vec::new();
@@ -108,9 +95,9 @@ fn instructions(action: &Action, cli: &str) -> Vec<String> {
         Action::RecoverQuorum => vec![QUORUM_LOSS_GUIDE.to_owned()],
         Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],
         Action::Inspect { host, command } => vec![format!("ssh {host} sudo {command}")],
-        Action::OpenCaPort(port) => vec![format!(
-            "allow this host to reach TCP port {port} of the CA"
-        )],
+        Action::OpenCaPort(port) => {
+            vec![format!("allow this host to reach TCP port {port} of the CA")]
+        }
     }
 }
 
@@ -126,10 +113,7 @@ fn problems(problems: &[Symptom], style: Style) -> Option<String> {
 }
 
 fn problem_row(problem: &Symptom) -> Vec<Cell> {
-    vec![
-        Cell::Health(problem.health),
-        problem.sentence.as_str().into(),
-    ]
+    vec![Cell::Health(problem.health), problem.sentence.as_str().into()]
 }
 
 #[cfg(test)]

@@ -11,7 +11,8 @@ thread_local! {
     static SIMULATED: RefCell<Option<Clock>> = const { RefCell::new(None) };
 }
 
-/// Replaces the wall clock on this thread, so that the provider and simulated hosts agree on the time.
+/// Replaces the wall clock on this thread, so that the provider and simulated hosts agree on the
+/// time.
 pub fn simulate_clock(now_ms: impl Fn() -> i64 + 'static) {
     SIMULATED.set(Some(Box::new(now_ms)));
 }
@@ -21,8 +22,6 @@ pub(crate) fn now_ms() -> i64 {
     if let Some(now_ms) = SIMULATED.with_borrow(|clock| clock.as_ref().map(|read| read())) {
         return now_ms;
     }
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(now.as_millis()).unwrap_or(i64::MAX)
 }

@@ -14,7 +14,8 @@ use runtime::{mutex::held, session::Session, setup};
 
 use crate::{download::Downloads, state_index::InState};
 
-/// The keys of external CAs that this run has decrypted, which is slow by design: by root, provisioner and password.
+/// The keys of external CAs that this run has decrypted, which is slow by design: by root,
+/// provisioner and password.
 pub(crate) type Signers = tokio::sync::Mutex<HashMap<(String, String, Secret), Arc<Signer>>>;
 
 pub(crate) struct Context {
@@ -55,10 +56,8 @@ impl Names {
         hosts: impl IntoIterator<Item = &'a str>,
     ) -> bool {
         let mut taken = held(&self.0);
-        let requested: BTreeSet<_> = hosts
-            .into_iter()
-            .map(|host| (when, owner.to_owned(), host.to_owned()))
-            .collect();
+        let requested: BTreeSet<_> =
+            hosts.into_iter().map(|host| (when, owner.to_owned(), host.to_owned())).collect();
         if requested.iter().any(|name| taken.contains(name)) {
             return false;
         }
@@ -107,9 +106,6 @@ mod tests {
         for when in [When::Planned, When::Created] {
             assert!(!names.take(when, owner, ["b", "e"]));
         }
-        assert!(
-            names.take(When::Planned, owner, ["e"]),
-            "a failed reservation reserves nothing"
-        );
+        assert!(names.take(When::Planned, owner, ["e"]), "a failed reservation reserves nothing");
     }
 }

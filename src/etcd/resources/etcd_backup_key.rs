@@ -25,10 +25,9 @@ async fn service(config: &Config, arn: &str) -> Result<Kms, Problems> {
             given => given,
         };
         settings.region = region.ok_or_else(|| {
-            let detail = "Set region, or the AWS_REGION environment variable. The region of a key cannot \
-                 be changed later.";
-            Problem::error("Missing region for the backup key", detail)
-                .at(Config::REGION)
+            let detail = "Set region, or the AWS_REGION environment variable. The region of a key \
+                          cannot be changed later.";
+            Problem::error("Missing region for the backup key", detail).at(Config::REGION)
         })?;
     }
     let service = Kms::open(&settings, None).await;
@@ -44,10 +43,7 @@ async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
                 format!("KMS key alias/{} already exists", key.alias),
                 "Nothing was changed.",
             )
-            .with_hint(
-                "Import the key by its alias, or choose a different \
-                 alias.",
-            )
+            .with_hint("Import the key by its alias, or choose a different alias.")
             .at(Config::ALIAS)
             .into();
         }
@@ -64,11 +60,7 @@ async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
     let (prior, key) = (change.prior.key(), change.planned.key());
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(Outcome::new(
-        change.planned.clone(),
-        Vec::new(),
-        Problems::new(),
-    ))
+    Ok(Outcome::new(change.planned.clone(), Vec::new(), Problems::new()))
 }
 
 async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
@@ -83,14 +75,12 @@ async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
     let mut diagnostics = Problems::new();
     diagnostics.warning(
         Path::NONE,
-        format!(
-            "Backup key {} will be deleted in {} days",
-            key.alias, key.deletion_days
-        ),
+        format!("Backup key {} will be deleted in {} days", key.alias, key.deletion_days),
         format!(
             "After that, backups that were encrypted with it can never be decrypted. To cancel \
              the deletion before then, run `aws kms cancel-key-deletion --key-id {arn}`, and then \
-             `aws kms enable-key --key-id {arn}`, because a key is disabled after the cancellation."
+             `aws kms enable-key --key-id {arn}`, because a key is disabled after the \
+             cancellation."
         ),
     );
     Ok(diagnostics)
@@ -144,20 +134,14 @@ impl Resource<Config> for EtcdBackupKey {
         for (name, is_changed) in [(Config::ALIAS, is_renamed), (Config::REGION, is_moved)] {
             if !is_creation && is_changed {
                 let detail = "Existing backups refer to this key. Nothing was changed.";
-                let hint = "Create a \
-                     second etcd_backup_key, and keep this one for as long as you keep its \
-                     backups.";
+                let hint = "Create a second etcd_backup_key, and keep this one for as long as you \
+                            keep its backups.";
                 let error =
                     Problem::error(format!("{name} cannot be changed"), detail).with_hint(hint);
                 diagnostics.push(error.at(name));
             }
         }
-        Plan {
-            planned,
-            private: change.private,
-            identity: change.identity,
-            diagnostics,
-        }
+        Plan { planned, private: change.private, identity: change.identity, diagnostics }
     }
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {

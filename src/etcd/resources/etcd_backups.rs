@@ -38,12 +38,14 @@ pub(crate) struct Config {
     /// All complete backups, newest first, including those of etcd-ansible.
     #[tf(computed, nested)]
     backups: List<Backup>,
-    /// Details of the latest backup, or `null` if there are no backups. For a backup of etcd-ansible, only `path` and
-    /// `taken_at` are set, and its offline backups are not considered.
+    /// Details of the latest backup, or `null` if there are no backups. For a backup of
+    /// etcd-ansible, only `path` and `taken_at` are set, and its offline backups are not
+    /// considered.
     #[tf(computed, nested)]
     newest: Attr<Details>,
-    /// The spans in which every revision can be [restored](../guides/point-in-time-recovery.md), newest first. The
-    /// space between two of them is a gap. `null` if the credentials may not list the deltas.
+    /// The spans in which every revision can be [restored](../guides/point-in-time-recovery.md),
+    /// newest first. The space between two of them is a gap. `null` if the credentials may not list
+    /// the deltas.
     #[tf(computed, nested)]
     recovery_windows: List<RecoveryWindow>,
     #[tf(block)]
@@ -64,8 +66,8 @@ struct Backup {
     rehearsed_at: Attr<String>,
     /// Whether the backup failed a restore test. The `.unrestored` file beside it has the reason.
     rehearsal_failed: Attr<bool>,
-    /// An etcd revision that the backup is known to contain. It is set only for the latest 100 backups, and only if
-    /// their manifests can be read.
+    /// An etcd revision that the backup is known to contain. It is set only for the latest 100
+    /// backups, and only if their manifests can be read.
     revision_at_least: Attr<i64>,
 }
 
@@ -145,38 +147,26 @@ async fn find(config: &Config) -> Result<Config, Problem> {
         Problem::error("Invalid name", sentence(&error.to_string())).at(Config::CLUSTER)
     })?;
     let settings = config.s3.known().and_then(S3Place::valid).ok_or_else(|| {
-        let detail = "Add an s3 block with the same bucket and the same region or endpoint as the backup \
-             schedule.";
+        let detail = "Add an s3 block with the same bucket and the same region or endpoint as the \
+                      backup schedule.";
         Problem::error("Missing or invalid s3 block", detail)
     })?;
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
-    let catalogue = bucket
-        .catalogue(&settings.prefix, &name)
-        .await
-        .map_err(failed)?;
+    let catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;
     let recovery_windows = match catalogue.delta_files {
-        Some(_) => catalogue
-            .windows()
-            .iter()
-            .rev()
-            .map(recovery_window)
-            .collect(),
+        Some(_) => catalogue.windows().iter().rev().map(recovery_window).collect(),
         None => Attr::Null,
     };
     let files = catalogue.files;
     let completed = complete(&files);
     let rehearsed = rehearsed(&files);
-    let described = completed
-        .iter()
-        .take(MAX_MANIFESTS)
-        .map(|(name, _)| describe(&bucket, &folder, name));
+    let described =
+        completed.iter().take(MAX_MANIFESTS).map(|(name, _)| describe(&bucket, &folder, name));
     let described = join_all(described).await;
     let newest = described.first().cloned().transpose().map_err(failed)?;
     let backups = completed.iter().enumerate().map(|(index, (name, bytes))| {
-        let described = described
-            .get(index)
-            .and_then(|described| described.as_ref().ok());
+        let described = described.get(index).and_then(|described| described.as_ref().ok());
         let rehearsed = rehearsed.get(name);
         Backup {
             path: name.snapshot().into(),
@@ -197,11 +187,7 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     let mut backups: Vec<(i64, Backup)> = taken.zip(backups).collect();
     let inherited = etcd_ansible::backups(&files);
     let newest = match inherited.iter().find(|backup| !backup.is_offline) {
-        Some(backup)
-            if backups
-                .first()
-                .is_none_or(|(own_s, _)| backup.taken_s > *own_s) =>
-        {
+        Some(backup) if backups.first().is_none_or(|(own_s, _)| backup.taken_s > *own_s) => {
             Some(Details {
                 path: backup.path.clone().into(),
                 taken_at: time(backup.taken_s),
@@ -243,11 +229,7 @@ async fn describe(
     let path = format!("{folder}{}", name.manifest());
     let text = bucket.read(&path, MAX_MANIFEST_BYTES).await?;
     let manifest: Manifest = serde_json::from_slice(&text).map_err(|error| {
-        store::Error::new(
-            store::Kind::Damaged,
-            format!("reading {path}"),
-            error.to_string(),
-        )
+        store::Error::new(store::Kind::Damaged, format!("reading {path}"), error.to_string())
     })?;
     Ok(Details {
         path: name.snapshot().into(),

@@ -30,11 +30,13 @@ use crate::{
     remote::hosts::Hosts,
 };
 
-/// Takes a single encrypted snapshot of a cluster during the apply, for example before a risky change. Unless
-/// `node` is set, the snapshot is streamed through the machine that runs the apply, so the hosts need no access to
-/// the bucket. For regular backups, use [`etcd_backup_schedule`](backup_schedule.md).
+/// Takes a single encrypted snapshot of a cluster during the apply, for example before a risky
+/// change. Unless `node` is set, the snapshot is streamed through the machine that runs the apply,
+/// so the hosts need no access to the bucket. For regular backups, use
+/// [`etcd_backup_schedule`](backup_schedule.md).
 ///
-/// ~> **Note:** The provider never deletes a snapshot, even when this resource is destroyed or takes a new one.
+/// ~> **Note:** The provider never deletes a snapshot, even when this resource is destroyed or
+/// takes a new one.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
     #[tf(description = format!("The cluster to take a snapshot of. {CLUSTER_REFERENCE}"))]
@@ -49,8 +51,8 @@ pub(crate) struct Config {
     /// Arbitrary map of strings. Changing it takes a new snapshot.
     #[tf(optional)]
     pub(crate) triggers: Map<String>,
-    /// Key of the node on whose host to store the snapshot, under `/var/lib/etcd/backups`. The snapshot is lost with
-    /// that host. Conflicts with `s3` and `directory`.
+    /// Key of the node on whose host to store the snapshot, under `/var/lib/etcd/backups`. The
+    /// snapshot is lost with that host. Conflicts with `s3` and `directory`.
     #[tf(optional)]
     pub(crate) node: Attr<String>,
     #[tf(flatten)]
@@ -64,7 +66,8 @@ pub(crate) struct Config {
 /// What is known about a snapshot once it has been taken.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Facts {
-    /// Path of the snapshot below the cluster's folder, for `restore.from` of `etcd_cluster` with the same bucket.
+    /// Path of the snapshot below the cluster's folder, for `restore.from` of `etcd_cluster` with
+    /// the same bucket.
     #[tf(computed)]
     path: Attr<String>,
     /// Full location of the snapshot: an `s3://` URL, a local path, or a path and its host.
@@ -82,8 +85,8 @@ pub(crate) struct Facts {
     /// The etcd version of the member that provided the snapshot.
     #[tf(computed)]
     etcd_version: Attr<String>,
-    /// SHA-256 checksum of the database, excluding the snapshot's 32-byte trailer. The `.json` manifest beside the
-    /// snapshot has the checksums of the files.
+    /// SHA-256 checksum of the database, excluding the snapshot's 32-byte trailer. The `.json`
+    /// manifest beside the snapshot has the checksums of the files.
     #[tf(computed)]
     sha256: Attr<String>,
 }
@@ -106,11 +109,8 @@ impl EtcdSnapshot {
         let generated = passphrase::generate_key(encryption, storage).await;
         generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
         let handle = &state.cluster;
-        let nodes = if state.nodes.is_null() {
-            cluster_handle::nodes(handle)
-        } else {
-            state.nodes.clone()
-        };
+        let nodes =
+            if state.nodes.is_null() { cluster_handle::nodes(handle) } else { state.nodes.clone() };
         let diagnostics = nodes.check();
         if diagnostics.has_errors() {
             return Err(diagnostics);
@@ -150,13 +150,13 @@ impl Place {
         let mut problems = Problems::default();
         let is_elsewhere = !config.storage.s3.is_null() || !config.local.directory.is_null();
         if is_elsewhere {
-            let detail = "node cannot be combined with s3 or directory. Remove node, or remove the other \
-                 two.";
+            let detail = "node cannot be combined with s3 or directory. Remove node, or remove \
+                          the other two.";
             problems.error(Config::NODE, "Conflicting snapshot destinations", detail);
         }
         if !config.storage.kms_credentials.is_null() {
-            let detail = "With node, the host encrypts the snapshot with its own instance role. Remove \
-                 kms_credentials, or use s3 or directory instead of node.";
+            let detail = "With node, the host encrypts the snapshot with its own instance role. \
+                          Remove kms_credentials, or use s3 or directory instead of node.";
             problems.error(Config::NODE, "kms_credentials would have no effect", detail);
         }
         let key = NodeKey::parse(node).map_err(|error| {
@@ -189,21 +189,8 @@ fn facts(taken: &Taken) -> Facts {
 /// Whether a change requires a new snapshot.
 fn is_due(prior: &Config, planned: &Config) -> bool {
     let causes = |config: &Config| {
-        let Config {
-            cluster,
-            nodes: _,
-            triggers,
-            node,
-            local,
-            storage,
-            facts: _,
-        } = config.clone();
-        let Storage {
-            keys,
-            mut s3,
-            kms_credentials: _,
-            passphrase,
-        } = storage;
+        let Config { cluster, nodes: _, triggers, node, local, storage, facts: _ } = config.clone();
+        let Storage { keys, mut s3, kms_credentials: _, passphrase } = storage;
         // The state never contains a secret.
         if let Some(s3) = s3.known_mut() {
             s3.key.secret_access_key = Attr::Null;
@@ -217,11 +204,7 @@ fn is_due(prior: &Config, planned: &Config) -> bool {
 
 /// The errors in `nodes`, which only a new snapshot reads.
 fn check_nodes(nodes: &Nodes) -> Problems {
-    if nodes.is_null() {
-        Problems::new()
-    } else {
-        nodes.check()
-    }
+    if nodes.is_null() { Problems::new() } else { nodes.check() }
 }
 
 #[async_trait]
@@ -237,10 +220,7 @@ impl Resource<Config> for EtcdSnapshot {
     async fn validate(&self, config: &Config) -> Problems {
         let storage = &config.storage;
         let may_be_unknown = [Config::CLUSTER, Config::NODES, Storage::KMS_CREDENTIALS];
-        let is_known = config
-            .unknown_inputs()
-            .iter()
-            .all(|name| may_be_unknown.contains(name))
+        let is_known = config.unknown_inputs().iter().all(|name| may_be_unknown.contains(name))
             && !storage.kms_credentials.is_unknown();
         let mut problems = match Place::read(config) {
             Err(problems) if is_known => problems,
@@ -264,12 +244,7 @@ impl Resource<Config> for EtcdSnapshot {
             diagnostics.extend(check_nodes(&change.config.nodes));
             planned.mark_computed_unknown();
         }
-        Plan {
-            planned,
-            private: change.private,
-            identity: change.identity,
-            diagnostics,
-        }
+        Plan { planned, private: change.private, identity: change.identity, diagnostics }
     }
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {

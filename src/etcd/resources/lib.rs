@@ -11,18 +11,12 @@ mod etcd_backup_schedule;
 mod etcd_backups;
 mod etcd_client_certificate;
 mod etcd_cluster;
-#[allow(
-    clippy::mutable_key_type,
-    reason = "the pin in a `Target` hashes by address"
-)]
+#[allow(clippy::mutable_key_type, reason = "the pin in a `Target` hashes by address")]
 mod etcd_discovery;
 mod etcd_rbac;
 mod etcd_signed_certificate;
 mod etcd_snapshot;
-#[allow(
-    clippy::mutable_key_type,
-    reason = "the pin in a `Target` hashes by address"
-)]
+#[allow(clippy::mutable_key_type, reason = "the pin in a `Target` hashes by address")]
 mod etcd_status;
 mod etcd_step_ca;
 mod lifecycle;

@@ -37,10 +37,7 @@ pub struct Etcd {
     shared: Arc<Shared>,
 }
 
-#[allow(
-    missing_docs,
-    reason = "most methods have the names of those of `Provider`"
-)]
+#[allow(missing_docs, reason = "most methods have the names of those of `Provider`")]
 impl Etcd {
     pub fn validate(config: &EtcdConfig, diagnostics: &mut Problems) {
         read_delivery(&config.download.or_default(), diagnostics);
@@ -94,11 +91,7 @@ impl Etcd {
                 Role::Dependent,
                 &self.shared,
             ),
-            WithSsh::wrap(
-                Typed::new(EtcdRbac(shared())),
-                Role::Dependent,
-                &self.shared,
-            ),
+            WithSsh::wrap(Typed::new(EtcdRbac(shared())), Role::Dependent, &self.shared),
             WithSsh::wrap(
                 Typed::new(HostResource::<EtcdClientCertificate>::new(shared())),
                 Role::Dependent,
@@ -106,11 +99,7 @@ impl Etcd {
             ),
             Arc::new(Typed::new(EtcdSignedCertificate(shared()))),
             Arc::new(Typed::new(EtcdBackupKey)),
-            WithSsh::wrap(
-                Typed::new(EtcdSnapshot::new(shared())),
-                Role::Snapshot,
-                &self.shared,
-            ),
+            WithSsh::wrap(Typed::new(EtcdSnapshot::new(shared())), Role::Snapshot, &self.shared),
         ]
     }
 
@@ -123,9 +112,7 @@ impl Etcd {
     }
 
     pub fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
-        vec![Arc::new(Typed::new(EphemeralCertificate(Arc::clone(
-            &self.shared,
-        ))))]
+        vec![Arc::new(Typed::new(EphemeralCertificate(Arc::clone(&self.shared))))]
     }
 
     pub fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {

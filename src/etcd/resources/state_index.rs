@@ -92,10 +92,7 @@ mod tests {
         let objects = InState::default();
         let with = |id: &str| -> Facts {
             let host = HostFacts {
-                owner: Some(OwnerFact {
-                    id: id.to_owned(),
-                    ..OwnerFact::default()
-                }),
+                owner: Some(OwnerFact { id: id.to_owned(), ..OwnerFact::default() }),
                 ..HostFacts::default()
             };
             let key = NodeKey::parse("1").expect("a key");
@@ -103,11 +100,8 @@ mod tests {
         };
         let owner = "etcd_cluster/k8s";
         assert_eq!(objects.on(owner, &with("1")), None);
-        let state = Common {
-            id: "1".into(),
-            deletion_protection: false.into(),
-            ..Common::default()
-        };
+        let state =
+            Common { id: "1".into(), deletion_protection: false.into(), ..Common::default() };
         objects.note(owner.to_owned(), &state);
         let (id, kept) = objects.on(owner, &with("1")).expect("it is there");
         assert_eq!(id, "1");
@@ -127,10 +121,7 @@ mod tests {
         assert_eq!(stay, ids(&["other"]));
         // The objects were removed from the configuration, and the other one is planned a moment
         // later.
-        let ca = Common {
-            id: "ca".into(),
-            ..Common::default()
-        };
+        let ca = Common { id: "ca".into(), ..Common::default() };
         objects.note("etcd_step_ca/main".to_owned(), &ca);
         let later = async {
             tokio::time::sleep(Duration::from_secs(1)).await;

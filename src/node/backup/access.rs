@@ -1,4 +1,5 @@
-//! Reads who has access to the local member, and saves that in the buckets of its schedules (ADR 35).
+//! Reads who has access to the local member, and saves that in the buckets of its schedules (ADR
+//! 35).
 
 use std::{io, path::Path, time::Duration};
 
@@ -51,9 +52,7 @@ pub(crate) fn read_rules(
         // Missing or corrupt data may be the reason for the restore.
         rules.extend(of_member(&root.checked_path(&request.data_path)?));
     }
-    Ok(ReadRulesResponse {
-        rules: rules.iter().map(Rules::to_json).collect(),
-    })
+    Ok(ReadRulesResponse { rules: rules.iter().map(Rules::to_json).collect() })
 }
 
 /// Saves a change that was just made through this host.
@@ -71,9 +70,7 @@ pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccess
         tokio::time::sleep(COMMIT_DELAY).await;
         results.push(Box::pin(save(root, job, secrets)).await);
     }
-    let schedules = results
-        .into_iter()
-        .try_fold(0, |count, result| result.map(|()| count + 1))?;
+    let schedules = results.into_iter().try_fold(0, |count, result| result.map(|()| count + 1))?;
     Ok(SaveAccessResponse { schedules })
 }
 
@@ -86,40 +83,23 @@ pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<()
     };
     let place = root.checked_path(&directory)?;
     let unknown = |why: String| {
-        Failed::new(
-            Kind::NotYet,
-            &directory,
-            format!("the users and roles in {directory} {why}"),
-        )
+        Failed::new(Kind::NotYet, &directory, format!("the users and roles in {directory} {why}"))
     };
     let rules = of_member(&place).map_err(|error| unknown(format!("cannot be read: {error}")))?;
     let revoked = source::revoked(root, &job.cluster);
     if rules.revision <= 1 && revoked.is_empty() {
         return Ok(());
     }
-    let local = source::request(job)
-        .members
-        .remove(job.node.as_str())
-        .unwrap_or_default();
+    let local = source::request(job).members.remove(job.node.as_str()).unwrap_or_default();
     if !observe::member(root, &local).await.linearizable {
-        return Err(unknown(
-            "may be out of date, because the member has no quorum".to_owned(),
-        ));
+        return Err(unknown("may be out of date, because the member has no quorum".to_owned()));
     }
     let draft = Manifest {
         client_name: job.client_name.clone(),
         revoked: Some(revoked),
-        ..Manifest::draft(
-            job.cluster.as_str(),
-            &job.cluster_id,
-            job.node.as_str(),
-            clock::now_ms(),
-        )
+        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, job.node.as_str(), clock::now_ms())
     };
-    let Some(bucket) = open(job, secrets.writing.as_ref())
-        .await
-        .map_err(store_failure)?
-    else {
+    let Some(bucket) = open(job, secrets.writing.as_ref()).await.map_err(store_failure)? else {
         return Ok(());
     };
     Box::pin(bucket.save_access(job, secrets.encrypting(&job.encryption), draft, &rules))

@@ -21,7 +21,8 @@ use crate::{
 const INTERVAL: Duration = Duration::from_millis(100);
 const ATTEMPTS: u32 = 100;
 
-/// Why a snapshot must replace the delta `entry`, if it must. Fails if that is unknown, which leaves the delta to the next host.
+/// Why a snapshot must replace the delta `entry`, if it must. Fails if that is unknown, which
+/// leaves the delta to the next host.
 pub(super) async fn gap(
     root: &Root,
     job: &Job,
@@ -35,16 +36,14 @@ pub(super) async fn gap(
     let unknown = |why: String| {
         let message =
             format!("the size of the changes since revision {from} is unknown, because {why}");
-        Failed::new(Kind::NotYet, job.cluster.as_str(), message)
-            .hint("Repair the member on this host. If it is only adopted and its data is under /home, /root or /tmp, which timers \
-                 cannot read, converge it. Until then, only the schedule's other hosts save deltas.")
+        Failed::new(Kind::NotYet, job.cluster.as_str(), message).hint(
+            "Repair the member on this host. If it is only adopted and its data is under /home, \
+             /root or /tmp, which timers cannot read, converge it. Until then, only the \
+             schedule's other hosts save deltas.",
+        )
     };
-    let directory = data_directory(root, job).ok_or_else(|| {
-        unknown(format!(
-            "{} names no data directory",
-            job.configuration_file
-        ))
-    })?;
+    let directory = data_directory(root, job)
+        .ok_or_else(|| unknown(format!("{} names no data directory", job.configuration_file)))?;
     let mut why = String::new();
     for _ in 0..ATTEMPTS {
         let place = root.checked_path(&directory)?;
@@ -64,9 +63,7 @@ pub(super) async fn gap(
 
 pub(super) fn data_directory(root: &Root, job: &Job) -> Option<String> {
     let ledger = Ledger::current(root).ok();
-    let owner = ledger
-        .as_ref()
-        .and_then(|ledger| ledger.owners.get(&member::owner(&job.cluster)));
+    let owner = ledger.as_ref().and_then(|ledger| ledger.owners.get(&member::owner(&job.cluster)));
     let configuration = bounded::text(&root.at(&job.configuration_file)).unwrap_or_default();
     member::data_directory(owner.map_or("", |owner| &owner.manifest), &configuration)
 }

@@ -40,16 +40,10 @@ pub(super) async fn attempt(
     let packed = packed.map_err(|error| Failed::internal("backup", error))??;
     let sum = digest(&SHA256, packed.expose());
     let content = hex::encode(sum);
-    let bucket = open(job, secrets.writing.as_ref())
-        .await
-        .map_err(store_failure)?;
+    let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
     let directory = directory(root, job);
-    let places = Places {
-        bucket: bucket.as_ref(),
-        folder: &folder,
-        directory: directory.as_ref(),
-    };
+    let places = Places { bucket: bucket.as_ref(), folder: &folder, directory: directory.as_ref() };
     let done = |text: String, place: String, is_ours| Done {
         text,
         taken_ms,
@@ -87,25 +81,12 @@ pub(super) async fn attempt(
     let draft = Manifest {
         size,
         compression: job.compression,
-        ..Manifest::draft(
-            job.cluster.as_str(),
-            &job.cluster_id,
-            job.node.as_str(),
-            taken_ms,
-        )
+        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, job.node.as_str(), taken_ms)
     };
-    let written = store::back_up(
-        places,
-        job.name.as_str(),
-        &job.encryption,
-        credentials,
-        draft,
-        chunks,
-    );
+    let written =
+        store::back_up(places, job.name.as_str(), &job.encryption, credentials, draft, chunks);
     let written = written.await.map_err(store_failure);
-    let lost = written
-        .as_ref()
-        .map_or(true, |written| written.lost.is_some());
+    let lost = written.as_ref().map_or(true, |written| written.lost.is_some());
     if let (true, Turn::Ours(claim), Some(bucket)) = (lost, &turn, &bucket) {
         claim::release(bucket, claim).await;
     }
@@ -114,10 +95,7 @@ pub(super) async fn attempt(
         return Err(store_failure(error));
     }
     let path = places.path(&written.name);
-    let text = format!(
-        "backed up the CA in {:.1} s: {path}",
-        started.elapsed().as_secs_f64()
-    );
+    let text = format!("backed up the CA in {:.1} s: {path}", started.elapsed().as_secs_f64());
 
     Ok(done(text, path, true))
 }

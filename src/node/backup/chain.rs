@@ -22,10 +22,7 @@ use crate::{
 };
 
 pub(super) fn owner(job: &Job) -> Owner<'_> {
-    Owner {
-        cluster_id: &job.cluster_id,
-        schedule: job.name.as_str(),
-    }
+    Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
 }
 
 /// The folder of the cluster's deltas.
@@ -46,10 +43,7 @@ pub(super) async fn files(bucket: &Bucket, job: &Job) -> Result<Vec<Listed>, Err
 /// Makes the paths of a listing of [`folder`] relative to [`cluster_folder`].
 pub(super) fn in_series(job: &Job, files: &[Listed]) -> Vec<Listed> {
     let series = delta::series(owner(job));
-    let moved = |file: &Listed| Listed {
-        path: format!("{series}{}", file.path),
-        ..file.clone()
-    };
+    let moved = |file: &Listed| Listed { path: format!("{series}{}", file.path), ..file.clone() };
     files.iter().map(moved).collect()
 }
 
@@ -59,10 +53,7 @@ pub(super) async fn entries(
     job: &Job,
     prefix: &str,
 ) -> Result<Vec<Entry>, Failed> {
-    let files = bucket
-        .list(&(folder(job) + prefix))
-        .await
-        .map_err(store_failure)?;
+    let files = bucket.list(&(folder(job) + prefix)).await.map_err(store_failure)?;
     let parse = |file: &Listed| Entry::parse(&format!("{prefix}{}", file.path));
     Ok(files.iter().filter_map(parse).collect())
 }
@@ -81,15 +72,8 @@ fn with_settings(job: &Job, membership: &str) -> String {
 
 /// The membership in the names of new entries.
 pub(super) fn observed_membership(job: &Job, source: &Source) -> String {
-    let voters = source
-        .fact
-        .members
-        .iter()
-        .filter(|member| !member.is_learner);
-    with_settings(
-        job,
-        &membership(source.fact.cluster_id, voters.map(|member| member.id)),
-    )
+    let voters = source.fact.members.iter().filter(|member| !member.is_learner);
+    with_settings(job, &membership(source.fact.cluster_id, voters.map(|member| member.id)))
 }
 
 /// The cluster's current revision, and the end of its chain.
@@ -130,19 +114,15 @@ impl Head {
         let folder =
             formats::backup::folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
         for path in [name.snapshot(), name.manifest()] {
-            if bucket
-                .list(&format!("{folder}{path}"))
-                .await
-                .map_err(store_failure)?
-                .is_empty()
-            {
+            if bucket.list(&format!("{folder}{path}")).await.map_err(store_failure)?.is_empty() {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Fails if the cluster has been restored or has changed its voters since `source` was observed.
+    /// Fails if the cluster has been restored or has changed its voters since `source` was
+    /// observed.
     pub(super) async fn read(
         root: &Root,
         job: &Job,
@@ -152,12 +132,9 @@ impl Head {
         let observed = observed_membership(job, source);
         let now_s = clock::now_ms() / 1000;
         let mut recent = Vec::new();
-        // Back to the last snapshot, by hours and then by days. A name is rounded up to the next second.
-        for (length, step_s) in [
-            ("20261221T09".len(), 3600),
-            ("20261221".len(), 86_400),
-            (0, 0),
-        ] {
+        // Back to the last snapshot, by hours and then by days. A name is rounded up to the next
+        // second.
+        for (length, step_s) in [("20261221T09".len(), 3600), ("20261221".len(), 86_400), (0, 0)] {
             recent.clear();
             for prefix in BTreeSet::from(
                 [now_s + 1 - step_s, now_s + 1].map(|at_s| hour_prefix(at_s)[..length].to_owned()),
@@ -180,17 +157,11 @@ impl Head {
         let position = Position::read(&mut client).await;
         let position = position.map_err(|error| capture_failure(&source.query, &error))?;
         if with_settings(job, &position.membership) != observed {
-            let message = format!(
-                "the members of cluster {} changed during this run",
-                job.cluster
-            );
+            let message = format!("the members of cluster {} changed during this run", job.cluster);
             return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message));
         }
         let at_s = (clock::now_ms() + 999) / 1000;
-        let status = client
-            .status()
-            .await
-            .map_err(|error| etcd_failed(&source.query, &error))?;
+        let status = client.status().await.map_err(|error| etcd_failed(&source.query, &error))?;
         Ok(Self {
             at_s,
             used_bytes: u64::try_from(status.raft_used_db_size()).unwrap_or_default(),
@@ -218,8 +189,6 @@ pub(super) async fn join(
         from: source.fact.revision,
         to: head.revision,
     };
-    let created = bucket
-        .create(&(folder(job) + &base.path()), Vec::new())
-        .await;
+    let created = bucket.create(&(folder(job) + &base.path()), Vec::new()).await;
     created.map(drop).map_err(store_failure)
 }

@@ -26,8 +26,8 @@ const STAGGER: Duration = Duration::from_secs(20);
 const FAILED: &str = "failed";
 
 /// The log message for [`Turn::Unclaimed`].
-const UNCLAIMED: &str = "the store does not support conditional writes: hosts start at staggered times, and a slow \
-     backup may be taken twice";
+const UNCLAIMED: &str = "the store does not support conditional writes: hosts start at staggered \
+                         times, and a slow backup may be taken twice";
 
 /// The result of the election.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,15 +89,8 @@ async fn claim(
         if let Some(name) = taken().await? {
             return Ok(Turn::Taken(name));
         }
-        let claim = format!(
-            "{folder}{CLAIMS}{minute_s}-{}-{}.{round}",
-            job.cluster_id, job.name
-        );
-        if bucket
-            .create(&claim, job.node.to_string().into_bytes())
-            .await?
-            == Created::New
-        {
+        let claim = format!("{folder}{CLAIMS}{minute_s}-{}-{}.{round}", job.cluster_id, job.name);
+        if bucket.create(&claim, job.node.to_string().into_bytes()).await? == Created::New {
             // If creating the claim succeeds twice, the store ignores the condition, so stagger the
             // hosts.
             let is_exclusive = bucket.create(&claim, Vec::new()).await? == Created::Exists;
@@ -107,11 +100,7 @@ async fn claim(
                     return Ok(Turn::Taken(name));
                 }
             }
-            return Ok(if is_exclusive {
-                Turn::Ours(claim)
-            } else {
-                Turn::Unclaimed
-            });
+            return Ok(if is_exclusive { Turn::Ours(claim) } else { Turn::Unclaimed });
         }
         let (since, mut pause) = (Instant::now(), FIRST_POLL_INTERVAL);
         while since.elapsed() < limit {
@@ -131,18 +120,12 @@ async fn claim(
 /// Releases a claim, so that another host can take over immediately.
 pub(super) async fn release(bucket: &Bucket, claim: &str) {
     // If this fails, the other hosts wait until the claim times out.
-    let _ = bucket
-        .create(&format!("{claim}.{FAILED}"), Vec::new())
-        .await;
+    let _ = bucket.create(&format!("{claim}.{FAILED}"), Vec::new()).await;
 }
 
 /// The name prefix of all backups of one day.
 fn day(at_s: i64) -> String {
-    let name = BackupName {
-        taken_s: at_s,
-        cluster_id: String::new(),
-        schedule: String::new(),
-    };
+    let name = BackupName { taken_s: at_s, cluster_id: String::new(), schedule: String::new() };
     let name = name.snapshot();
     name.split('T').next().unwrap_or_default().to_owned()
 }
@@ -203,10 +186,8 @@ mod tests {
             path_style: true,
             ..S3::default()
         };
-        let credentials = Credentials {
-            access_key_id: "ops".to_owned(),
-            secret_access_key: "secret".to_owned(),
-        };
+        let credentials =
+            Credentials { access_key_id: "ops".to_owned(), secret_access_key: "secret".to_owned() };
         let bucket = Bucket::open(&settings, Some(&credentials)).await;
         bucket.expect("opening a bucket sends no request")
     }
@@ -245,15 +226,9 @@ mod tests {
         };
         release(&bucket, &first).await;
         let second = take("2", long).await;
-        assert!(
-            matches!(&second, Ok(Turn::Ours(claim)) if *claim != first),
-            "{second:?}"
-        );
+        assert!(matches!(&second, Ok(Turn::Ours(claim)) if *claim != first), "{second:?}");
         // The second holder dies without releasing its claim, which then times out.
         let third = take("3", short).await;
-        assert!(
-            matches!(&third, Ok(Turn::Ours(_))) && third != second,
-            "{third:?}"
-        );
+        assert!(matches!(&third, Ok(Turn::Ours(_))) && third != second, "{third:?}");
     }
 }

@@ -37,8 +37,8 @@ const WRITE_TEST: &str = "write-test";
 /// The time limit of one delta.
 const LIMIT: Duration = Duration::from_mins(10);
 
-/// Saves the changes since the last delta of the schedule `name`, unless another host has saved them
-/// in this interval and `is_forced` is false.
+/// Saves the changes since the last delta of the schedule `name`, unless another host has saved
+/// them in this interval and `is_forced` is false.
 pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
@@ -46,19 +46,8 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let settings = job
         .deltas
         .ok_or_else(|| format!("backup schedule {name} has no point_in_time_recovery block"))?;
-    let mut progress = Progress {
-        format: PROGRESS_FORMAT,
-        ..job::load_progress(&root, &name)
-    };
-    let result = Box::pin(attempt(
-        &root,
-        &job,
-        &secrets,
-        settings,
-        is_forced,
-        &mut progress,
-    ))
-    .await;
+    let mut progress = Progress { format: PROGRESS_FORMAT, ..job::load_progress(&root, &name) };
+    let result = Box::pin(attempt(&root, &job, &secrets, settings, is_forced, &mut progress)).await;
     let result = result.map_err(|failed| with_hint(&failed));
     match &result {
         Ok(delta) => {
@@ -78,11 +67,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let recorded = report::progress(&root, &job, &progress);
     let delta = result?;
     recorded.map_err(|failed| with_hint(&failed))?;
-    Ok(format!(
-        "the recovery point is revision {} at {}\n",
-        delta.to,
-        rfc3339(progress.at_ms)
-    ))
+    Ok(format!("the recovery point is revision {} at {}\n", delta.to, rfc3339(progress.at_ms)))
 }
 
 async fn attempt(
@@ -93,9 +78,7 @@ async fn attempt(
     is_forced: bool,
     progress: &mut Progress,
 ) -> Result<Entry, Failed> {
-    let bucket = open(job, secrets.writing.as_ref())
-        .await
-        .map_err(store_failure)?;
+    let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     let bucket = bucket.ok_or_else(|| Failed::invalid("deltas", "deltas require a bucket"))?;
     if !is_forced && let Some(delta) = relay::await_turn(&bucket, job, settings).await? {
         return Ok(delta);
@@ -123,10 +106,7 @@ async fn continue_chain(
     };
     // A snapshot is useless if its marker cannot be written.
     let probe = chain::folder(job) + WRITE_TEST;
-    bucket
-        .create(&probe, Vec::new())
-        .await
-        .map_err(store_failure)?;
+    bucket.create(&probe, Vec::new()).await.map_err(store_failure)?;
     if !is_forced && !progress.may_take_snapshot(clock::now_ms()) {
         return Err(stuck(
             job,
@@ -144,8 +124,9 @@ async fn continue_chain(
     started
 }
 
-/// Takes a snapshot and saves the first delta after it. The hosts elect one of them for the snapshot.
-/// If they only find one from earlier in the same minute, before the gap, this host takes another.
+/// Takes a snapshot and saves the first delta after it. The hosts elect one of them for the
+/// snapshot. If they only find one from earlier in the same minute, before the gap, this host takes
+/// another.
 async fn start_chain(
     root: &Root,
     job: &Job,
@@ -161,7 +142,11 @@ async fn start_chain(
             result = &mut backup => result,
             stopped = Box::pin(spool::fill(root, job, bucket, &source, &mut spool)) => {
                 let why = stopped.unwrap_or_else(|failed| failed.to_string());
-                report::log(root, &job.name, &format!("deltas are not buffered during the rest of this snapshot: {why}"));
+                report::log(
+                    root,
+                    &job.name,
+                    &format!("deltas are not buffered during the rest of this snapshot: {why}")
+                );
                 backup.await
             }
         };
@@ -182,7 +167,8 @@ async fn start_chain(
 fn stuck(job: &Job, gap: &str, why: &str) -> Failed {
     let message = format!("the chain of deltas cannot continue, because {gap}, and {why}");
     Failed::new(Kind::NotYet, job.cluster.as_str(), message).hint(format!(
-        "The schedule's log in /var/log/etcd-backups has the details. To retry at once, run `etcd-node delta {} --now`.",
+        "The schedule's log in /var/log/etcd-backups has the details. To retry at once, run \
+         `etcd-node delta {} --now`.",
         job.name
     ))
 }
@@ -221,10 +207,8 @@ async fn save(
     let source = source::find(root, &source::request(job)).await?;
     let head = Head::read(root, job, bucket, &source).await?;
     let folder = chain::folder(job);
-    let deltas: Vec<Entry> = starts(&head.entries, &head.timeline)
-        .into_iter()
-        .map(|from| head.delta(from))
-        .collect();
+    let deltas: Vec<Entry> =
+        starts(&head.entries, &head.timeline).into_iter().map(|from| head.delta(from)).collect();
     if !deltas.is_empty() && !head.is_intact(job, bucket).await? {
         return Ok(Saved::Gap(
             "its snapshot or one of its deltas is missing from the bucket".to_owned(),
@@ -274,7 +258,8 @@ async fn save(
             Ok(()) => {
                 if let Some((end, why)) = gap {
                     let text = format!(
-                        "the recovery window has a gap between revisions {end} and {}, because {why}",
+                        "the recovery window has a gap between revisions {end} and {}, because \
+                         {why}",
                         entry.from
                     );
                     report::notice(root, &job.name, &text);
@@ -287,8 +272,5 @@ async fn save(
     }
     let unrelated =
         "no snapshot belongs to the cluster's current history, members and backup settings";
-    Ok(Saved::Gap(gap.map_or_else(
-        || unrelated.to_owned(),
-        |(_, gap)| gap.to_string(),
-    )))
+    Ok(Saved::Gap(gap.map_or_else(|| unrelated.to_owned(), |(_, gap)| gap.to_string())))
 }

@@ -10,9 +10,7 @@ const KEYS: [&str; 2] = ["max-request-bytes", "quota-backend-bytes"];
 /// The limits in bytes that the configuration file sets. Unset limits have etcd's defaults and are
 /// omitted.
 pub(super) fn read(configuration: &Path) -> BTreeMap<String, u64> {
-    let text = bounded::read(configuration)
-        .map(|file| file.bytes)
-        .unwrap_or_default();
+    let text = bounded::read(configuration).map(|file| file.bytes).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let of = |key: &str| {
         let mut lines = text.lines();
@@ -30,15 +28,9 @@ mod tests {
     fn reads_only_the_limits_that_are_set() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("etcd.yaml");
-        std::fs::write(
-            &path,
-            "name: a\nquota-backend-bytes: 4294967296\nmax-request-bytes-x: 1\n",
-        )
-        .expect("a file");
-        assert_eq!(
-            read(&path),
-            [("quota-backend-bytes".to_owned(), 4_294_967_296)].into()
-        );
+        std::fs::write(&path, "name: a\nquota-backend-bytes: 4294967296\nmax-request-bytes-x: 1\n")
+            .expect("a file");
+        assert_eq!(read(&path), [("quota-backend-bytes".to_owned(), 4_294_967_296)].into());
         assert_eq!(read(&directory.path().join("none")), BTreeMap::new());
     }
 }

@@ -72,7 +72,8 @@ fn text(job: &Job, record: &Record, progress: &Progress) -> String {
     for Gauge { name, help, value } in gauges(job, record, progress) {
         let _ = writeln!(
             text,
-            "# HELP {name} {help}\n# TYPE {name} gauge\n{name}{{cluster=\"{}\",schedule=\"{}\"}} {value}",
+            "# HELP {name} {help}\n# TYPE {name} gauge\n{name}{{cluster=\"{}\",schedule=\"{}\"}} \
+             {value}",
             job.cluster, job.name
         );
     }

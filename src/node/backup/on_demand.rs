@@ -39,10 +39,7 @@ pub(crate) fn run_now(root: &Root, schedule: &str) -> Result<RunBackupScheduleRe
     }
     // The run also fails if only its restore test does.
     record.warnings.extend(result.err());
-    Ok(RunBackupScheduleResponse {
-        location: record.object,
-        warnings: record.warnings,
-    })
+    Ok(RunBackupScheduleResponse { location: record.object, warnings: record.warnings })
 }
 
 /// Lists the cluster's backups, including those of other schedules and one-off snapshots.
@@ -63,20 +60,13 @@ pub(crate) async fn list(
             .map(|directory| directory.list().map(|files| Catalogue::new(files, None)))
     };
     let catalogue = catalogue.ok_or_else(|| {
-        let message = format!(
-            "backup schedule {} has another destination on this host",
-            job.name
-        );
+        let message = format!("backup schedule {} has another destination on this host", job.name);
         Failed::new(Kind::NotFound, "", message)
     })?;
     let catalogue = catalogue.map_err(store_failure)?;
     let (mut backups, tests) = (complete(&catalogue.files), rehearsed(&catalogue.files));
     backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
-    let windows = catalogue
-        .windows()
-        .into_iter()
-        .rev()
-        .take(request.limit as usize);
+    let windows = catalogue.windows().into_iter().rev().take(request.limit as usize);
     let windows = windows.map(|window| RecoveryWindow {
         from_s: window.first.at_s,
         to_s: window.last.at_s,

@@ -46,8 +46,8 @@ async fn delete(
     }
 }
 
-/// Deletes expired deltas. Returns the files in `folder`, that of the snapshots, which the others need,
-/// and the number of deleted files.
+/// Deletes expired deltas. Returns the files in `folder`, that of the snapshots, which the others
+/// need, and the number of deleted files.
 async fn deltas(
     bucket: &Bucket,
     job: &Job,
@@ -59,21 +59,15 @@ async fn deltas(
     let oldest_s = clock::now_ms() / 1000 - i64::from(settings.days) * 86_400;
     let (series, delta_folder) = (delta::series(chain::owner(job)), chain::folder(job));
     let decide = |deltas: &[Listed], snapshots: &[Listed]| {
-        let snapshots: BTreeSet<BackupName> = complete(snapshots)
-            .into_iter()
-            .map(|(name, _)| name)
-            .collect();
-        expiry(
-            &chain::in_series(job, deltas),
-            chain::owner(job),
-            &snapshots,
-            oldest_s,
-        )
+        let snapshots: BTreeSet<BackupName> =
+            complete(snapshots).into_iter().map(|(name, _)| name).collect();
+        expiry(&chain::in_series(job, deltas), chain::owner(job), &snapshots, oldest_s)
     };
     let snapshots = bucket.list(folder).await?;
     let mut found = decide(&bucket.list(&delta_folder).await?, &snapshots);
     let count = if job.retention.deletes_versions {
-        // A chain that delete markers have broken can still be repaired, so its versions are kept too.
+        // A chain that delete markers have broken can still be repaired, so its versions are kept
+        // too.
         let deltas = bucket.list_with_hidden(&delta_folder).await?;
         let repaired = decide(&deltas, &bucket.list_with_hidden(folder).await?);
         found.needed.extend(repaired.needed);
@@ -92,14 +86,8 @@ async fn deltas(
         bucket.delete(&paths.collect::<Vec<_>>()).await?;
         found.expired.len()
     };
-    let files = |name: &BackupName| {
-        [
-            name.snapshot(),
-            name.manifest(),
-            name.rehearsed(),
-            name.unrestored(),
-        ]
-    };
+    let files =
+        |name: &BackupName| [name.snapshot(), name.manifest(), name.rehearsed(), name.unrestored()];
     Ok((found.needed.iter().flat_map(files).collect(), count))
 }
 
@@ -108,45 +96,26 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
     let directory = destination::directory(root, job)?;
     let deleted = directory.list().and_then(|files| {
         let paths = expired_paths(job, &files);
-        directory.delete(&paths).map(|()| Deleted {
-            count: paths.len(),
-            keeps_versions: false,
-        })
+        directory.delete(&paths).map(|()| Deleted { count: paths.len(), keeps_versions: false })
     });
     log_result(root, job, deleted)
 }
 
 fn expired_paths(job: &Job, files: &[Listed]) -> Vec<String> {
-    expired(
-        files,
-        chain::owner(job),
-        clock::now_ms() / 1000,
-        &job.retention,
-    )
+    expired(files, chain::owner(job), clock::now_ms() / 1000, &job.retention)
 }
 
 fn log_result(root: &Root, job: &Job, deleted: Result<Deleted, Error>) -> Option<String> {
-    if let Ok(Deleted {
-        count: count @ 1..,
-        keeps_versions,
-    }) = deleted
-    {
+    if let Ok(Deleted { count: count @ 1.., keeps_versions }) = deleted {
         let note = if keeps_versions {
             ", but the bucket keeps their versions until a lifecycle rule or \
              retention.delete_versions removes them"
         } else {
             ""
         };
-        report::log(
-            root,
-            &job.name,
-            &format!("deleted {count} expired files{note}"),
-        );
+        report::log(root, &job.name, &format!("deleted {count} expired files{note}"));
     }
-    deleted.err().map(|error| {
-        format!(
-            "Expired backups were not deleted: {error}. {}",
-            error.hint()
-        )
-    })
+    deleted
+        .err()
+        .map(|error| format!("Expired backups were not deleted: {error}. {}", error.hint()))
 }

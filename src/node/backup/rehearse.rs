@@ -85,9 +85,7 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
         None => match source::all(root, &source::request(job)).await {
             Ok(source) => Some(format!("/opt/etcd/{}", source.fact.version)),
             Err(why) => {
-                return Ok(Outcome::Postponed(format!(
-                    "the restore test was postponed: {why}"
-                )));
+                return Ok(Outcome::Postponed(format!("the restore test was postponed: {why}")));
             }
         },
     };
@@ -101,15 +99,9 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     let name = names
         .find(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
         .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup to test"))?;
-    let found = Box::pin(restore(
-        root,
-        job,
-        secrets,
-        (&bucket, &folder, &name),
-        binaries.as_deref(),
-        None,
-    ))
-    .await;
+    let found =
+        Box::pin(restore(root, job, secrets, (&bucket, &folder, &name), binaries.as_deref(), None))
+            .await;
     // The credentials for reading may lack write access.
     if let Ok(Some(bucket)) = open(job, secrets.writing.as_ref()).await {
         write_marker(&bucket, &folder, &name, job, &found).await;
@@ -119,14 +111,7 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
         && let Some(recovery) = Box::pin(deltas::choose(root, &bucket, job, &folder)).await?
     {
         let backup = (&bucket, folder.as_str(), &recovery.snapshot);
-        let replayed = restore(
-            root,
-            job,
-            secrets,
-            backup,
-            binaries.as_deref(),
-            Some(&recovery),
-        );
+        let replayed = restore(root, job, secrets, backup, binaries.as_deref(), Some(&recovery));
         text = format!("{text}; {}", Box::pin(replayed).await?);
     }
     Ok(Outcome::Restored(text))
@@ -143,10 +128,7 @@ async fn restore(
     recovery: Option<&Recovery>,
 ) -> Result<String, Failed> {
     let path = format!("{folder}{}", name.manifest());
-    let manifest = bucket
-        .read(&path, MAX_MANIFEST_BYTES)
-        .await
-        .map_err(store_failure)?;
+    let manifest = bucket.read(&path, MAX_MANIFEST_BYTES).await.map_err(store_failure)?;
     let manifest: Manifest = serde_json::from_slice(&manifest)
         .map_err(|error| damaged(&path, &format!("the manifest cannot be parsed: {error}")))?;
     if manifest.cluster_id != job.cluster_id {
@@ -156,12 +138,7 @@ async fn restore(
     let prepared = prepare(&place, manifest.size);
     // The backup is restored twice.
     let limit = 2 * (BASE + Duration::from_secs(manifest.size / MIN_BYTES_PER_SECOND));
-    let test = RestoreTest {
-        root,
-        job,
-        place: &place,
-        manifest: &manifest,
-    };
+    let test = RestoreTest { root, job, place: &place, manifest: &manifest };
     let result = async {
         prepared?;
         let identity = identity(job, secrets, &manifest).await?;
@@ -195,17 +172,14 @@ fn damaged(what: &str, why: &str) -> Failed {
 /// Creates an empty working directory and checks the free space.
 fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     let _ = fs::remove_dir_all(place);
-    let created = fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(place);
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(place);
     created.map_err(|error| Failed::io("creating", place, &error))?;
     let (needed, free) = (size * COPIES + WAL_BYTES, disk_space::free_bytes(place));
     if free / 2 < needed {
         let (needed, free) = (needed >> 20, free >> 20);
         let message = format!(
-            "the restore test needs {needed} MiB, but may use at most half of the {free} MiB \
-             that are free"
+            "the restore test needs {needed} MiB, but may use at most half of the {free} MiB that \
+             are free"
         );
         let place = place.display().to_string();
         return Err(Failed::new(Kind::DiskFull, place, message));
@@ -216,19 +190,9 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
 /// The age private key that decrypts the backup.
 async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<Secret, Failed> {
     let identity = match (&manifest.sealed, &job.encryption) {
-        (
-            Sealed::Kms {
-                key_id,
-                identity,
-                context,
-            },
-            Encryption::Kms(kms),
-        ) => {
+        (Sealed::Kms { key_id, identity, context }, Encryption::Kms(kms)) => {
             let credentials = secrets.decrypting(kms);
-            let guarded = KmsCiphertext {
-                key_id: key_id.clone(),
-                secret: identity.clone(),
-            };
+            let guarded = KmsCiphertext { key_id: key_id.clone(), secret: identity.clone() };
             let kms = Kms::open(kms, credentials).await.map_err(store_failure)?;
             Some(kms.reveal(&guarded, context).await.map_err(store_failure)?)
         }
@@ -268,9 +232,7 @@ async fn write_marker(
         "at": rfc3339(clock::now_ms()),
         "found": found,
     });
-    let _ = bucket
-        .replace(&format!("{folder}{path}"), marker.to_string().into_bytes())
-        .await;
+    let _ = bucket.replace(&format!("{folder}{path}"), marker.to_string().into_bytes()).await;
 }
 
 struct RestoreTest<'a> {
@@ -289,7 +251,8 @@ impl RestoreTest<'_> {
     async fn fetch(&self, bucket: &Bucket, path: &str, identity: Secret) -> Result<(), Failed> {
         let chunks = bucket.pieces(path).await.map_err(store_failure)?;
         let place = self.snapshot();
-        // A small object can decompress to more than the disk holds. The margin is for the checksum.
+        // A small object can decompress to more than the disk holds. The margin is for the
+        // checksum.
         let limit = self.manifest.size.saturating_add(CHUNK_BYTES as u64);
         let written = spawn_blocking(move || {
             let identity = String::from_utf8_lossy(identity.expose());
@@ -298,9 +261,7 @@ impl RestoreTest<'_> {
         });
         let written = written.await;
         let written = written.map_err(|error| Failed::internal("rehearsal", error))?;
-        let content = written
-            .and_then(Checked::finish)
-            .map_err(|why| damaged(path, &why))?;
+        let content = written.and_then(Checked::finish).map_err(|why| damaged(path, &why))?;
         if content.sha256 != self.manifest.sha256 || content.size != self.manifest.size {
             let why = "the content does not match the manifest's checksum or size";
             return Err(damaged(path, why));
@@ -310,13 +271,7 @@ impl RestoreTest<'_> {
 
     fn check_quota(&self, size: u64) -> Result<(), Failed> {
         let limits = limits::read(&self.root.at(&self.job.configuration_file));
-        match exceeds_quota(
-            size,
-            limits
-                .get("quota-backend-bytes")
-                .copied()
-                .unwrap_or_default(),
-        ) {
+        match exceeds_quota(size, limits.get("quota-backend-bytes").copied().unwrap_or_default()) {
             Some([why, hint]) => Err(Failed::new(Kind::DiskFull, "rehearsal", why).hint(hint)),
             None => Ok(()),
         }
@@ -329,14 +284,12 @@ impl RestoreTest<'_> {
             let packed = fs::read(&snapshot).map(Secret::new);
             ca::test_archive(&packed.map_err(|error| Failed::io("reading", &snapshot, &error))?)
         });
-        result
-            .await
-            .map_err(|error| Failed::internal("rehearsal", error))??;
+        result.await.map_err(|error| Failed::internal("rehearsal", error))??;
         Ok("its keys can sign and chain to the root".to_owned())
     }
 
-    /// Restores twice. The flags of a real restore compact the revision that the manifest describes, so the comparison
-    /// needs a restore without them.
+    /// Restores twice. The flags of a real restore compact the revision that the manifest
+    /// describes, so the comparison needs a restore without them.
     async fn run(&self, binaries: &str) -> Result<String, Failed> {
         self.check_quota(self.manifest.size)?;
         let (fact, keys) = self.serve(binaries, &[]).await?;
@@ -344,16 +297,15 @@ impl RestoreTest<'_> {
         let flags = revision_flags(REVISION_BUMP);
         let (fact, _) = self.serve(binaries, &flags).await.map_err(|mut failed| {
             failed.0.message = format!(
-                "the backup is intact, but restoring it with {} (etcd 3.5.10 or later) failed: {failed}",
+                "the backup is intact, but restoring it with {} (etcd 3.5.10 or later) failed: \
+                 {failed}",
                 flags.join(" ")
             );
             failed
         })?;
         if fact.revision < REVISION_BUMP {
-            let message = format!(
-                "the restore did not raise the revision: it is {}",
-                fact.revision
-            );
+            let message =
+                format!("the restore did not raise the revision: it is {}", fact.revision);
             return Err(Failed::new(Kind::CommandFailed, "rehearsal", message));
         }
         Ok(found)
@@ -388,9 +340,7 @@ impl RestoreTest<'_> {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             command::run_with(&etcdutl, &words, &[MEMORY_LIMIT], BASE * 10)
         });
-        restored
-            .await
-            .map_err(|error| Failed::internal("rehearsal", error))??;
+        restored.await.map_err(|error| Failed::internal("rehearsal", error))??;
         let configuration = self.root.at(&self.job.configuration_file);
         let text = fs::read_to_string(&configuration)
             .map_err(|error| Failed::io("reading", &configuration, &error))?;
@@ -459,11 +409,7 @@ fn compare(fact: &EtcdFact, keys: Option<i64>, manifest: &Manifest) -> Result<St
 
 fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
     let mut options = fs::OpenOptions::new();
-    let mut file = options
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(place)?;
+    let mut file = options.write(true).create_new(true).mode(0o600).open(place)?;
     let (mut checked, mut chunk) = (Checked::default(), vec![0; CHUNK_BYTES]);
     loop {
         let count = content.read(&mut chunk)?;
@@ -479,10 +425,7 @@ fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
 fn reserve_ports() -> io::Result<([u16; 2], [TcpListener; 2])> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let (one, other) = (listen()?, listen()?);
-    Ok((
-        [one.local_addr()?.port(), other.local_addr()?.port()],
-        [one, other],
-    ))
+    Ok(([one.local_addr()?.port(), other.local_addr()?.port()], [one, other]))
 }
 
 /// Adapts a member's configuration for a single-member cluster on loopback.
@@ -493,8 +436,9 @@ fn standalone_configuration(text: &str, data: &str, client: &str, peer: &str) ->
     let kept = text.lines().filter(|line| !is_own(line));
     let kept: String = kept.flat_map(|line| [line, "\n"]).collect();
     format!(
-        "name: rehearsal\ndata-dir: {data}\nlisten-client-urls: {client}\nadvertise-client-urls: {client}\n\
-         listen-peer-urls: {peer}\ninitial-advertise-peer-urls: {peer}\ninitial-cluster: rehearsal={peer}\n{kept}"
+        "name: rehearsal\ndata-dir: {data}\nlisten-client-urls: {client}\nadvertise-client-urls: \
+         {client}\nlisten-peer-urls: {peer}\ninitial-advertise-peer-urls: \
+         {peer}\ninitial-cluster: rehearsal={peer}\n{kept}"
     )
 }
 
@@ -504,15 +448,19 @@ mod tests {
 
     #[test]
     fn the_temporary_member_keeps_the_options_but_not_the_identity() {
-        let text = "name: \"etcd-k8s-1\"\ndata-dir: \"/var/lib/etcd/etcd-k8s-1\"\nlisten-metrics-urls: \"http://10.0.1.11:2381\"\n\
-                    initial-cluster-state: existing\nquota-backend-bytes: 2147483648\nclient-transport-security:\n  \
-                    client-cert-auth: true\n";
+        let text = "name: \"etcd-k8s-1\"\ndata-dir: \"/var/lib/etcd/etcd-k8s-1\"\n\
+                    listen-metrics-urls: \"http://10.0.1.11:2381\"\n\
+                    initial-cluster-state: existing\nquota-backend-bytes: 2147483648\n\
+                    client-transport-security:\n  client-cert-auth: true\n";
         let standalone_configuration =
             standalone_configuration(text, "/x", "https://127.0.0.1:1", "https://127.0.0.1:2");
         assert!(
             !standalone_configuration.contains("k8s")
                 && !standalone_configuration.contains("10.0.1.11")
         );
-        assert!(standalone_configuration.ends_with("quota-backend-bytes: 2147483648\nclient-transport-security:\n  client-cert-auth: true\n"));
+        assert!(standalone_configuration.ends_with(
+            "quota-backend-bytes: 2147483648\nclient-transport-security:\n  client-cert-auth: \
+             true\n"
+        ));
     }
 }

@@ -1,7 +1,7 @@
 //! Lets one host save each delta, and the next one take over if it fails.
 //!
-//! There is no claim, because deltas that overlap are harmless. A host that takes long keeps rewriting an empty object, and the
-//! others wait while that is recent.
+//! There is no claim, because deltas that overlap are harmless. A host that takes long keeps
+//! rewriting an empty object, and the others wait while that is recent.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -24,7 +24,8 @@ const MAX_WAIT_S: i64 = 600;
 /// The start of the name of that object, which ends with the node key.
 const BUSY: &str = "capturing-";
 
-/// Waits until this host is due. Returns the delta of this interval instead, if another host has saved it.
+/// Waits until this host is due. Returns the delta of this interval instead, if another host has
+/// saved it.
 pub(super) async fn await_turn(
     bucket: &Bucket,
     job: &Job,
@@ -33,9 +34,7 @@ pub(super) async fn await_turn(
     if job.order == 0 {
         return Ok(None);
     }
-    let (patience, now_s) = (STAGGER * job.order.min(MAX_STAGGERS), || {
-        clock::now_ms() / 1000
-    });
+    let (patience, now_s) = (STAGGER * job.order.min(MAX_STAGGERS), || clock::now_ms() / 1000);
     let start_s =
         now_s() / i64::from(settings.interval_s.max(1)) * i64::from(settings.interval_s.max(1));
     sleep(patience).await;
@@ -51,10 +50,7 @@ pub(super) async fn await_turn(
         if let Some(delta) = entries.into_iter().filter(is_current).max() {
             return Ok(Some(delta));
         }
-        let busy = bucket
-            .list(&(chain::folder(job) + BUSY))
-            .await
-            .map_err(store_failure)?;
+        let busy = bucket.list(&(chain::folder(job) + BUSY)).await.map_err(store_failure)?;
         let is_recent = |host: &Listed| {
             host.path != job.node.as_str() && host.written_s.abs_diff(now_s()) < patience.as_secs()
         };
@@ -66,15 +62,12 @@ pub(super) async fn await_turn(
     }
 }
 
-/// Keeps the other hosts waiting until it is dropped. If the store fails, they only repeat the work.
+/// Keeps the other hosts waiting until it is dropped. If the store fails, they only repeat the
+/// work.
 pub(super) async fn show_progress(bucket: &Bucket, job: &Job) -> Infallible {
     loop {
         sleep(HEARTBEAT).await;
-        let _ = bucket
-            .replace(
-                &format!("{}{BUSY}{}", chain::folder(job), job.node),
-                Vec::new(),
-            )
-            .await;
+        let _ =
+            bucket.replace(&format!("{}{BUSY}{}", chain::folder(job), job.node), Vec::new()).await;
     }
 }

@@ -20,11 +20,8 @@ use crate::{clock, failure::Failed, files::root::Root};
 const MAX_LOG_BYTES: u64 = 1 << 20;
 
 /// The delays between attempts to call a URL.
-const RETRY_DELAYS: [Duration; 3] = [
-    Duration::from_secs(1),
-    Duration::from_secs(5),
-    Duration::from_secs(20),
-];
+const RETRY_DELAYS: [Duration; 3] =
+    [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(20)];
 
 /// Adds a line to the log of the schedule.
 pub(super) fn log(root: &Root, name: &Name, text: &str) {
@@ -33,10 +30,7 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
         let _ = fs::rename(&path, path.with_added_extension("1"));
     }
     if let Some(directory) = path.parent() {
-        let _ = fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o755)
-            .create(directory);
+        let _ = fs::DirBuilder::new().recursive(true).mode(0o755).create(directory);
     }
     let line = format!("{} {}\n", rfc3339(clock::now_ms()), text.replace('\n', " "));
     // Errors are ignored, because the unit's journal has the same line.
@@ -68,11 +62,7 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
             error: String::new(),
             ..before
         },
-        Err(why) => Record {
-            failures: before.failures + 1,
-            error: why.to_owned(),
-            ..before
-        },
+        Err(why) => Record { failures: before.failures + 1, error: why.to_owned(), ..before },
     };
     write(root, job, record);
 }
@@ -84,11 +74,8 @@ pub(super) fn rehearsed(root: &Root, job: &Job, failed: Option<&str>) {
         Some(_) => before.rehearsed_ms,
         None => clock::now_ms(),
     };
-    let record = Record {
-        rehearsed_ms,
-        rehearsal_error: failed.unwrap_or_default().to_owned(),
-        ..before
-    };
+    let record =
+        Record { rehearsed_ms, rehearsal_error: failed.unwrap_or_default().to_owned(), ..before };
     write(root, job, record);
 }
 
@@ -109,28 +96,17 @@ pub(super) fn progress(root: &Root, job: &Job, progress: &Progress) -> Result<()
 }
 
 fn write(root: &Root, job: &Job, record: Record) {
-    let record = Record {
-        format: RECORD_FORMAT,
-        ..record
-    };
+    let record = Record { format: RECORD_FORMAT, ..record };
     let saved = job::save_record(root, &job.name, &record);
     if let Err(failed) = saved.and_then(|()| metrics::write(root, job, &record)) {
-        log(
-            root,
-            &job.name,
-            &format!("the status of this run could not be saved: {failed}"),
-        );
+        log(root, &job.name, &format!("the status of this run could not be saved: {failed}"));
     }
 }
 
 /// Calls the success or failure URL, if it is set. Returns the error, which never contains the
 /// secret URL.
 pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> {
-    let url = if is_success {
-        &secrets.success_url
-    } else {
-        &secrets.failure_url
-    };
+    let url = if is_success { &secrets.success_url } else { &secrets.failure_url };
     let why = call(secrets, url.as_ref()).await?;
     let which = if is_success { "success" } else { "failure" };
     Some(format!("calling the {which} URL failed: {why}"))
@@ -147,12 +123,7 @@ pub(super) async fn call(secrets: &Secrets, url: Option<&String>) -> Option<Stri
     let mut why = String::new();
     for pause in std::iter::once(Duration::ZERO).chain(RETRY_DELAYS) {
         tokio::time::sleep(pause).await;
-        match client
-            .get(url)
-            .timeout(Duration::from_secs(20))
-            .send()
-            .await
-        {
+        match client.get(url).timeout(Duration::from_secs(20)).send().await {
             Ok(answer) if answer.status().is_success() => return None,
             Ok(answer) => why = format!("the server returned {}", answer.status()),
             Err(error) => why = crate::failure::chain(&error.without_url()),

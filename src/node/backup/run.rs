@@ -41,9 +41,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
-    let _lock = lock_schedule(&root, &name)
-        .await
-        .map_err(|failed| with_hint(&failed))?;
+    let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
     rehearse::clean_up(&root, &name);
     let is_changed = job::is_changed(&root, &job);
     // Prune first, because the backup may need the space.
@@ -60,8 +58,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
                     &format!("the users, roles and revocations were not saved: {failed}"),
                 );
             }
-            done.warnings
-                .extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
+            done.warnings.extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
             for warning in &done.warnings {
                 report::log(&root, &name, warning);
             }
@@ -113,9 +110,7 @@ pub async fn rehearse(name: &str) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
-    let _lock = lock_schedule(&root, &name)
-        .await
-        .map_err(|failed| with_hint(&failed))?;
+    let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
     let summary = rehearse_now(&root, &job, &secrets).await?;
     Ok(format!("{summary}\n"))
 }
@@ -139,11 +134,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
         report::rehearsed(root, job, why);
     }
     if is_restored && let Some(why) = report::call(secrets, secrets.rehearsal_url.as_ref()).await {
-        report::log(
-            root,
-            &job.name,
-            &format!("calling the restore test URL failed: {why}"),
-        );
+        report::log(root, &job.name, &format!("calling the restore test URL failed: {why}"));
     }
     summary
 }
@@ -156,18 +147,13 @@ pub(super) fn with_hint(failed: &Failed) -> String {
 async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
     let (root, lock) = (root.clone(), format!("backup/{name}"));
     let taken = tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE));
-    taken
-        .await
-        .map_err(|error| Failed::internal("backup", error))?
+    taken.await.map_err(|error| Failed::internal("backup", error))?
 }
 
 /// Takes a single backup into a local directory, outside any schedule. Nothing is pruned.
 pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpResponse, Failed> {
     let job: Job = serde_json::from_str(&request.job).map_err(|error| {
-        Failed::invalid(
-            "BackUp",
-            format!("the backup job cannot be parsed: {error}"),
-        )
+        Failed::invalid("BackUp", format!("the backup job cannot be parsed: {error}"))
     })?;
     let directory = job.directory.as_deref().unwrap_or_default();
     root.checked_path(directory)?;
@@ -193,9 +179,7 @@ async fn attempt(
     if let Some(directory) = &job.ca_directory {
         return ca::attempt(root, job, secrets, is_forced, directory).await;
     }
-    let bucket = open(job, secrets.writing.as_ref())
-        .await
-        .map_err(store_failure)?;
+    let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     // The first backup with new settings must fail if a later, larger one would.
     let bucket = bucket.map(|bucket| bucket.always_multipart(job::is_changed(root, job)));
     let source = source::find(root, &source::request(job)).await?;
@@ -219,14 +203,7 @@ async fn attempt(
     let job = &job;
     let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
     // A holder aborts at `limit`, so no host takes over from one that is still working.
-    let turn = claim::turn(
-        root,
-        claim_bucket,
-        &folder,
-        job,
-        clock::now_ms(),
-        limit + BASE / 4,
-    );
+    let turn = claim::turn(root, claim_bucket, &folder, job, clock::now_ms(), limit + BASE / 4);
     let turn = match turn.await {
         Ok(turn) => turn,
         // The bucket is unavailable, but a local copy is better than none.
@@ -243,11 +220,7 @@ async fn attempt(
     if let Turn::Taken(name) = &turn
         && !must_verify_settings
     {
-        let places = Places {
-            bucket: claim_bucket,
-            folder: &folder,
-            directory: None,
-        };
+        let places = Places { bucket: claim_bucket, folder: &folder, directory: None };
         let place = places.path(name);
         return Ok(Done {
             text: format!("another host has already taken this backup: {place}"),
@@ -273,19 +246,11 @@ async fn attempt(
     }
     let written = taken?;
     if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
-        && let Err(failed) = Box::pin(chain::join(
-            root,
-            configured,
-            bucket,
-            &source,
-            &written.name,
-        ))
-        .await
+        && let Err(failed) =
+            Box::pin(chain::join(root, configured, bucket, &source, &written.name)).await
     {
-        warnings.push(format!(
-            "Deltas cannot be applied to the latest backup: {}",
-            with_hint(&failed)
-        ));
+        warnings
+            .push(format!("Deltas cannot be applied to the latest backup: {}", with_hint(&failed)));
     }
     let place = match &bucket {
         Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),
@@ -314,10 +279,8 @@ fn check_free_space(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
     let Some(directory) = &job.directory else {
         return Ok(());
     };
-    let (needed, free) = (
-        2 * size + WAL_RESERVE_BYTES,
-        disk_space::free_bytes(&root.at(directory)),
-    );
+    let (needed, free) =
+        (2 * size + WAL_RESERVE_BYTES, disk_space::free_bytes(&root.at(directory)));
     if free >= needed {
         return Ok(());
     }
@@ -353,11 +316,7 @@ async fn take(
     source: &Source,
 ) -> Result<Written, Failed> {
     let directory = directory(root, job);
-    let places = Places {
-        bucket,
-        folder,
-        directory: directory.as_ref(),
-    };
+    let places = Places { bucket, folder, directory: directory.as_ref() };
     let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);
     let keys = source::count_keys(root, &source.query, source.fact.revision).await;
     let about = source.about(root, job.cluster.as_str(), &job.configuration_file);
@@ -370,12 +329,7 @@ async fn take(
         compression: job.compression,
         limits: about.limits.into_iter().collect(),
         revoked: Some(about.revoked.into_iter().collect()),
-        ..Manifest::draft(
-            job.cluster.as_str(),
-            &job.cluster_id,
-            &about.node,
-            clock::now_ms(),
-        )
+        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &about.node, clock::now_ms())
     };
     let tracker = Tracker::new(job.cluster.as_str(), draft.size);
     let track = |chunk: Vec<u8>| {

@@ -43,9 +43,7 @@ impl Source {
                 .iter()
                 .flat_map(|cluster| revoked(root, cluster))
                 .collect(),
-            limits: limits::read(&root.at(configuration_file))
-                .into_iter()
-                .collect(),
+            limits: limits::read(&root.at(configuration_file)).into_iter().collect(),
         }
     }
 }
@@ -80,20 +78,15 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
 /// the request.
 pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) -> Option<i64> {
     let mut client = client::connect(root, query).await.ok()?;
-    let all = etcd_client::GetOptions::new()
-        .with_all_keys()
-        .with_count_only()
-        .with_revision(revision);
+    let all =
+        etcd_client::GetOptions::new().with_all_keys().with_count_only().with_revision(revision);
     Some(client.get("", Some(all)).await.ok()?.count())
 }
 
 /// Probes all members concurrently.
 async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source> {
     let probes = request.members.iter().map(|(node, query)| async move {
-        let with_limit = |timeout_ms| EtcdQuery {
-            timeout_ms,
-            ..query.clone()
-        };
+        let with_limit = |timeout_ms| EtcdQuery { timeout_ms, ..query.clone() };
         Source {
             node: node.clone(),
             fact: observe::member(root, &with_limit(0)).await,
@@ -127,9 +120,8 @@ pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<S
 
 fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> {
     sources.sort_by(|one, other| one.node.cmp(&other.node));
-    let (healthy, others): (Vec<_>, Vec<_>) = sources
-        .into_iter()
-        .partition(|source| fault(&source.fact).is_none());
+    let (healthy, others): (Vec<_>, Vec<_>) =
+        sources.into_iter().partition(|source| fault(&source.fact).is_none());
     let rank = |source: &Source| {
         let fact = &source.fact;
         (fact.leader_id == fact.member_id, source.node != local_node)
@@ -152,10 +144,7 @@ fn fault(fact: &EtcdFact) -> Option<String> {
     if !fact.denied.is_empty() {
         let guide =
             "see \"Give the provider the root role\" in the guide \"Authentication and RBAC\"";
-        Some(format!(
-            "snapshots require the root role ({}); {guide}",
-            fact.denied
-        ))
+        Some(format!("snapshots require the root role ({}); {guide}", fact.denied))
     } else if !fact.reachable {
         Some(fact.error.clone())
     } else if fact.is_learner {
@@ -183,11 +172,7 @@ mod tests {
             ..EtcdFact::default()
         };
         change(&mut fact);
-        Source {
-            node: node.to_owned(),
-            query: EtcdQuery::default(),
-            fact,
-        }
+        Source { node: node.to_owned(), query: EtcdQuery::default(), fact }
     }
 
     fn chosen(sources: Vec<Source>, local_node: &str) -> Result<String, String> {
@@ -196,19 +181,11 @@ mod tests {
 
     #[test]
     fn prefers_a_follower_and_then_the_local_member() {
-        let all = || {
-            ["a", "b", "c"]
-                .iter()
-                .zip(1..)
-                .map(|(node, id)| source(node, id, |_| {}))
-                .collect()
-        };
+        let all =
+            || ["a", "b", "c"].iter().zip(1..).map(|(node, id)| source(node, id, |_| {})).collect();
         assert_eq!(chosen(all(), "a").as_deref(), Ok("b"));
         assert_eq!(chosen(all(), "c").as_deref(), Ok("c"));
-        assert_eq!(
-            chosen(vec![source("a", 1, |_| {})], "a").as_deref(),
-            Ok("a")
-        );
+        assert_eq!(chosen(vec![source("a", 1, |_| {})], "a").as_deref(), Ok("a"));
     }
 
     #[test]
@@ -220,10 +197,7 @@ mod tests {
             }),
             source("b", 2, |fact| fact.is_learner = true),
             source("c", 3, |fact| {
-                fact.alarms = vec![EtcdAlarm {
-                    member_id: 3,
-                    kind: "CORRUPT".to_owned(),
-                }];
+                fact.alarms = vec![EtcdAlarm { member_id: 3, kind: "CORRUPT".to_owned() }];
             }),
             source("d", 4, |fact| fact.linearizable = false),
         ];
@@ -237,10 +211,7 @@ mod tests {
 
     #[test]
     fn an_alarm_without_a_member_id_rules_out_all_members() {
-        let alarms = vec![EtcdAlarm {
-            member_id: 0,
-            kind: "CORRUPT".to_owned(),
-        }];
+        let alarms = vec![EtcdAlarm { member_id: 0, kind: "CORRUPT".to_owned() }];
         let fact = EtcdFact {
             reachable: true,
             linearizable: true,
@@ -254,12 +225,7 @@ mod tests {
     #[test]
     fn rejects_a_member_that_denies_the_root_role() {
         let denied = "permission denied".to_owned();
-        let fact = EtcdFact {
-            reachable: true,
-            linearizable: true,
-            denied,
-            ..EtcdFact::default()
-        };
+        let fact = EtcdFact { reachable: true, linearizable: true, denied, ..EtcdFact::default() };
         assert!(fault(&fact).is_some_and(|why| why.contains("root role")));
     }
 }

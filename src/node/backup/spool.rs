@@ -1,6 +1,8 @@
-//! Keeps reading deltas while the first snapshot of a chain is taken, after which the backlog could be too large again.
+//! Keeps reading deltas while the first snapshot of a chain is taken, after which the backlog could
+//! be too large again.
 //!
-//! They wait in unnamed files until that snapshot exists. In the bucket, they would look like recovery points.
+//! They wait in unnamed files until that snapshot exists. In the bucket, they would look like
+//! recovery points.
 
 use std::{fs::File, io, os::unix::fs::FileExt as _, time::Duration};
 
@@ -30,10 +32,8 @@ pub(super) struct Spooled {
 impl Spooled {
     pub(super) async fn send(&self, chunks: mpsc::Sender<Vec<u8>>) -> Result<(), Failed> {
         let (mut chunk, mut offset) = (vec![0; 64 << 10], 0);
-        while let count @ 1.. = self
-            .file
-            .read_at(&mut chunk, offset)
-            .map_err(|error| failed(&error))?
+        while let count @ 1.. =
+            self.file.read_at(&mut chunk, offset).map_err(|error| failed(&error))?
         {
             let sent = chunks.send(chunk[..count].to_vec()).await;
             sent.map_err(|error| Failed::internal("deltas", error))?;
@@ -47,7 +47,8 @@ fn failed(error: &io::Error) -> Failed {
     Failed::io("buffering a delta in", DIRECTORY.as_ref(), error)
 }
 
-/// Adds consecutive deltas to `spool`, from the revision at which `source` was observed. Returns why it cannot continue.
+/// Adds consecutive deltas to `spool`, from the revision at which `source` was observed. Returns
+/// why it cannot continue.
 pub(super) async fn fill(
     root: &Root,
     job: &Job,
@@ -62,11 +63,7 @@ pub(super) async fn fill(
             return Ok(format!("{DIRECTORY} has no room for more"));
         }
         let head = Head::read(root, job, bucket, source).await?;
-        let entry = head.delta(
-            spool
-                .last()
-                .map_or(source.fact.revision, |last| last.entry.to),
-        );
+        let entry = head.delta(spool.last().map_or(source.fact.revision, |last| last.entry.to));
         if entry.from >= entry.to {
             continue;
         }

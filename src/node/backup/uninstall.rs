@@ -12,19 +12,13 @@ use crate::{failure::Failed, files::root::Root};
 
 /// Removes the log, status and metrics of `owner`, if it is a backup schedule.
 pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
-    let name = owner
-        .strip_prefix("etcd_backup_schedule/")
-        .and_then(|name| Name::parse(name).ok());
+    let name = owner.strip_prefix("etcd_backup_schedule/").and_then(|name| Name::parse(name).ok());
     let Some(name) = name else { return Ok(()) };
     rehearse::clean_up(root, &name);
     let log = log_file(&name);
-    for path in [
-        record_file(&name),
-        progress_file(&name),
-        metrics_file(&name),
-        format!("{log}.1"),
-        log,
-    ] {
+    for path in
+        [record_file(&name), progress_file(&name), metrics_file(&name), format!("{log}.1"), log]
+    {
         let place = root.at(&path);
         match fs::remove_file(&place) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

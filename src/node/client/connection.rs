@@ -27,7 +27,8 @@ use crate::{
 /// A key that is never written. A linearizable read of it still requires quorum.
 pub(crate) const PROBE_KEY: &str = "etcd-node/health";
 
-/// A client with the identity of the query's certificate, or with tokens if the member ignores certificates.
+/// A client with the identity of the query's certificate, or with tokens if the member ignores
+/// certificates.
 pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Client, Failed> {
     Connection::open(root, query).await?.client().await
 }
@@ -44,10 +45,8 @@ impl Connection {
         let query = with_current_endpoint(root, query).await;
         let (version, channel) = Box::pin(contact(root, &query)).await?;
         let signer = Signer::load(root, &query);
-        let gate = Gate {
-            oldest: version.oldest(signer.is_some()),
-            is_undecided: version.is_undecided(),
-        };
+        let gate =
+            Gate { oldest: version.oldest(signer.is_some()), is_undecided: version.is_undecided() };
         let mut connection = Self {
             gate,
             channel: service(move |request| gate.send(channel.clone(), request)),
@@ -71,9 +70,7 @@ impl Connection {
 
     /// Fails if this request would be refused.
     pub(crate) fn check(&self, request: &str) -> Result<(), Failed> {
-        self.gate
-            .check(request)
-            .map_err(|status| failed(&self.query, &status.into()))
+        self.gate.check(request).map_err(|status| failed(&self.query, &status.into()))
     }
 
     /// Whether authentication is enabled. The answer needs quorum.
@@ -82,13 +79,12 @@ impl Connection {
             return Box::pin(self.rejects_login()).await;
         }
         let status = Box::pin(auth_status::read(self.channel.clone(), None)).await;
-        Ok(status
-            .map_err(|status| failed(&self.query, &status.into()))?
-            .enabled)
+        Ok(status.map_err(|status| failed(&self.query, &status.into()))?.enabled)
     }
 
-    /// No user has an empty name, so this login fails before it reaches the raft log, and its error shows whether
-    /// authentication is enabled (`CheckPassword`). If it is, the member logs a warning.
+    /// No user has an empty name, so this login fails before it reaches the raft log, and its error
+    /// shows whether authentication is enabled (`CheckPassword`). If it is, the member logs a
+    /// warning.
     async fn rejects_login(&self) -> Result<bool, Failed> {
         let mut client = self.client().await?.auth_client();
         match client.authenticate(String::new(), String::new()).await {
@@ -100,8 +96,9 @@ impl Connection {
         }
     }
 
-    /// Whether the member requires a user and ignores the certificate. Members differ during a rolling change, and one that
-    /// uses certificates rejects the helper's tokens. Learners and members without quorum also answer this request.
+    /// Whether the member requires a user and ignores the certificate. Members differ during a
+    /// rolling change, and one that uses certificates rejects the helper's tokens. Learners and
+    /// members without quorum also answer this request.
     async fn needs_token(&self) -> Result<bool, Failed> {
         let options = GetOptions::new().with_serializable().with_count_only();
         let Err(error) = self.client().await?.get(PROBE_KEY, Some(options)).await else {
@@ -175,12 +172,8 @@ async fn contact(root: &Root, query: &EtcdQuery) -> Result<(Version, Channel), F
         Ok((version, transport::open(root, query).await?))
     };
     let result = tokio::time::timeout(limit(query), attempts).await;
-    result.map_err(|_| {
-        unanswered(format!(
-            "the request for {}/version timed out",
-            query.endpoint
-        ))
-    })?
+    result
+        .map_err(|_| unanswered(format!("the request for {}/version timed out", query.endpoint)))?
 }
 
 #[cfg(test)]
@@ -197,24 +190,15 @@ mod tests {
         listener.set_nonblocking(true).expect("a socket");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let endpoint = Endpoint::from_shared(url).expect("a URL");
-        let channel = endpoint
-            .timeout(limit(&EtcdQuery::default()))
-            .connect_lazy();
-        let gate = Gate {
-            oldest: Minor(4),
-            is_undecided: false,
-        };
+        let channel = endpoint.timeout(limit(&EtcdQuery::default())).connect_lazy();
+        let gate = Gate { oldest: Minor(4), is_undecided: false };
         let channel = service(move |request| gate.send(channel.clone(), request));
-        let status = auth_status::read(channel, None)
-            .await
-            .expect_err("a refusal");
+        let status = auth_status::read(channel, None).await.expect_err("a refusal");
         assert_eq!(
             status.message(),
-            "Auth/AuthStatus was not sent: all members must run etcd 3.5 or later to apply it, but a member may run 3.4"
+            "Auth/AuthStatus was not sent: all members must run etcd 3.5 or later to apply it, \
+             but a member may run 3.4"
         );
-        assert_eq!(
-            listener.accept().expect_err("no connection").kind(),
-            ErrorKind::WouldBlock
-        );
+        assert_eq!(listener.accept().expect_err("no connection").kind(), ErrorKind::WouldBlock);
     }
 }

@@ -13,16 +13,9 @@ use crate::{
 pub(crate) async fn with_current_endpoint(root: &Root, query: &EtcdQuery) -> EtcdQuery {
     let configured_endpoint =
         configured_endpoint(root, &query.configuration_path).unwrap_or_default();
-    let candidates = [
-        &configured_endpoint,
-        &query.endpoint,
-        &query.former_endpoint,
-    ];
+    let candidates = [&configured_endpoint, &query.endpoint, &query.former_endpoint];
     let mut endpoint = &query.endpoint;
-    if candidates
-        .iter()
-        .any(|place| !place.is_empty() && *place != endpoint)
-    {
+    if candidates.iter().any(|place| !place.is_empty() && *place != endpoint) {
         for place in candidates.into_iter().filter(|place| !place.is_empty()) {
             if accepts(place).await {
                 endpoint = place;

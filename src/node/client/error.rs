@@ -26,20 +26,16 @@ pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
     let text = text(error);
     let is_unanswered = matches!(error, etcd_client::Error::TransportError(_))
         || matches!(error, etcd_client::Error::GRpcStatus(status)
-            if matches!(status.code(), tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Cancelled));
+        if matches!(
+            status.code(),
+            tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Cancelled
+        ));
     let is_transient = is_unanswered || TRANSIENT.iter().any(|part| text.contains(part));
-    let kind = if is_transient {
-        Kind::NotYet
-    } else {
-        Kind::Etcd
-    };
+    let kind = if is_transient { Kind::NotYet } else { Kind::Etcd };
     Failed::new(
         kind,
         &query.endpoint,
-        format!(
-            "the request to the member at {} failed: {text}",
-            query.endpoint
-        ),
+        format!("the request to the member at {} failed: {text}", query.endpoint),
     )
     .output(&text)
 }
@@ -56,22 +52,15 @@ pub(crate) fn text(error: &etcd_client::Error) -> String {
 /// (`EtcdServer.Range`), so a denial still proves quorum.
 pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
     let text = text(error);
-    [
-        "permission denied",
-        NO_USER,
-        "invalid auth token",
-        "user name not found",
-        "user not found",
-    ]
-    .iter()
-    .any(|part| text.contains(part))
+    ["permission denied", NO_USER, "invalid auth token", "user name not found", "user not found"]
+        .iter()
+        .any(|part| text.contains(part))
 }
 
-/// Which side of a failed connection is at fault. The HTTP clients pass on only the text of an error of rustls.
+/// Which side of a failed connection is at fault. The HTTP clients pass on only the text of an
+/// error of rustls.
 pub(crate) fn tls_fault(error: &str) -> TlsFault {
-    let alert = error
-        .split_once("received fatal alert: ")
-        .map_or("", |(_, alert)| alert);
+    let alert = error.split_once("received fatal alert: ").map_or("", |(_, alert)| alert);
     if alert.contains("Certificate") || alert.contains("UnknownCA") {
         TlsFault::ClientRejected
     } else if error.contains("invalid peer certificate: UnknownIssuer") {
@@ -94,22 +83,10 @@ mod tests {
     #[test]
     fn recognizes_the_errors_of_rustls() {
         for (error, fault) in [
-            (
-                Error::AlertReceived(AlertDescription::BadCertificate),
-                TlsFault::ClientRejected,
-            ),
-            (
-                Error::AlertReceived(AlertDescription::UnknownCA),
-                TlsFault::ClientRejected,
-            ),
-            (
-                Error::AlertReceived(AlertDescription::ProtocolVersion),
-                TlsFault::None,
-            ),
-            (
-                CertificateError::UnknownIssuer.into(),
-                TlsFault::UnknownIssuer,
-            ),
+            (Error::AlertReceived(AlertDescription::BadCertificate), TlsFault::ClientRejected),
+            (Error::AlertReceived(AlertDescription::UnknownCA), TlsFault::ClientRejected),
+            (Error::AlertReceived(AlertDescription::ProtocolVersion), TlsFault::None),
+            (CertificateError::UnknownIssuer.into(), TlsFault::UnknownIssuer),
             (CertificateError::Expired.into(), TlsFault::InvalidServer),
         ] {
             assert_eq!(tls_fault(&error.to_string()), fault, "{error}");

@@ -1,4 +1,5 @@
-//! The client of etcd's API. Every request of the provider, the CLI and the timers goes through a [`Connection`].
+//! The client of etcd's API. Every request of the provider, the CLI and the timers goes through a
+//! [`Connection`].
 
 mod auth_status;
 mod connection;

@@ -38,10 +38,8 @@ pub(super) fn config(root: &Root, query: &EtcdQuery) -> Result<Option<ClientConf
         return Ok(None);
     }
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let (verifier, identity) = (
-        verifier(root, query, &provider)?,
-        identity(root, query, &provider)?,
-    );
+    let (verifier, identity) =
+        (verifier(root, query, &provider)?, identity(root, query, &provider)?);
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| Failed::internal("TLS", error))?
@@ -58,9 +56,9 @@ fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result
     let pins = Pin::in_bundle(&bundle).chain([Pin::File(query.member_certificate_path.clone())]);
     let fingerprint = |pin| match pin {
         Pin::Fingerprint(fingerprint) => Some(fingerprint),
-        Pin::File(path) => Some(digest::bytes(
-            &CertificateDer::from_pem_slice(&read(root, &path).ok()?).ok()?,
-        )),
+        Pin::File(path) => {
+            Some(digest::bytes(&CertificateDer::from_pem_slice(&read(root, &path).ok()?).ok()?))
+        }
     };
     Ok(Verifier {
         fingerprints: pins.filter_map(fingerprint).collect(),
@@ -70,29 +68,23 @@ fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result
     })
 }
 
-/// Only the member judges the certificate. rustls would reject some that etcd accepts, such as those of X.509 version 1.
+/// Only the member judges the certificate. rustls would reject some that etcd accepts, such as
+/// those of X.509 version 1.
 fn identity(
     root: &Root,
     query: &EtcdQuery,
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey, Failed> {
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(&read(root, &query.certificate_path)?)
-        .flatten()
-        .collect();
+    let chain: Vec<_> =
+        CertificateDer::pem_slice_iter(&read(root, &query.certificate_path)?).flatten().collect();
     if chain.is_empty() {
-        return Err(unusable(
-            &query.certificate_path,
-            "it contains no certificate",
-        ));
+        return Err(unusable(&query.certificate_path, "it contains no certificate"));
     }
     let key = Secret::new(read(root, &query.key_path)?);
     let key = PrivateKeyDer::from_pem_slice(key.expose()).ok();
     let key = key.and_then(|key| provider.key_provider.load_private_key(key).ok());
     let why = "it is not an unencrypted ECDSA or Ed25519 key, or an RSA key of 2048 to 8192 bits";
-    Ok(CertifiedKey::new(
-        chain,
-        key.ok_or_else(|| unusable(&query.key_path, why))?,
-    ))
+    Ok(CertifiedKey::new(chain, key.ok_or_else(|| unusable(&query.key_path, why))?))
 }
 
 /// Whether the query's certificate has the common name of etcd's user root.

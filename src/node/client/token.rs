@@ -1,7 +1,8 @@
 //! Authenticates the helper to a member that does not ask for client certificates (ADR 25).
 //!
-//! Such a member verifies JSON web tokens with a key that all hosts of the cluster have, so the helper signs its own
-//! tokens for the user root. Unlike a login, that needs no quorum and no password that a restore could replace.
+//! Such a member verifies JSON web tokens with a key that all hosts of the cluster have, so the
+//! helper signs its own tokens for the user root. Unlike a login, that needs no quorum and no
+//! password that a restore could replace.
 
 use std::{future::poll_fn, sync::Arc};
 
@@ -30,16 +31,13 @@ use crate::{
 /// Each request has a new token, so this only has to exceed the clock difference between two hosts.
 const LIFETIME_S: i64 = 3600;
 
-/// etcd rejects a token whose revision is below that of its users and roles, which never gets this high. It reads the
-/// number as a float.
+/// etcd rejects a token whose revision is below that of its users and roles, which never gets this
+/// high. It reads the number as a float.
 const ANY_REVISION: u64 = 1 << 53;
 
 /// The calls that require the exact revision (`EtcdServer.doSerialize`).
-const READS: [&str; 3] = [
-    "/etcdserverpb.KV/Range",
-    "/etcdserverpb.KV/RangeStream",
-    "/etcdserverpb.KV/Txn",
-];
+const READS: [&str; 3] =
+    ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.KV/Txn"];
 
 /// Signs tokens with a cluster's token key.
 #[derive(Clone)]
@@ -95,8 +93,9 @@ impl Signer {
     }
 }
 
-/// Whether the cluster of the query's certificate has a token key on this host. It has one from before the first member
-/// admits clients without a certificate until after the last one has stopped doing so.
+/// Whether the cluster of the query's certificate has a token key on this host. It has one from
+/// before the first member admits clients without a certificate until after the last one has
+/// stopped doing so.
 pub(crate) fn has_token_key(root: &Root, query: &EtcdQuery) -> bool {
     token_key_beside(&query.key_path).is_some_and(|path| root.at(&path).exists())
 }

@@ -29,18 +29,13 @@ pub(super) async fn open(root: &Root, query: &EtcdQuery) -> Result<Channel, Fail
         return Box::pin(direct.connect()).await.map_err(unconnected);
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let (connector, name) = (
-        TlsConnector::from(Arc::new(config)),
-        tls::server_name(query)?,
-    );
+    let (connector, name) = (TlsConnector::from(Arc::new(config)), tls::server_name(query)?);
     let uri = direct.uri().clone();
     // tonic takes no TLS configuration of rustls, and would add its own to an https URL.
     let plain = endpoint(query.endpoint.replacen("https:", "http:", 1))?.origin(uri.clone());
     let connector =
         tower::service_fn(move |_| handshake(connector.clone(), name.clone(), uri.clone()));
-    Box::pin(plain.connect_with_connector(connector))
-        .await
-        .map_err(unconnected)
+    Box::pin(plain.connect_with_connector(connector)).await.map_err(unconnected)
 }
 
 async fn handshake(
@@ -48,11 +43,7 @@ async fn handshake(
     name: Option<ServerName<'static>>,
     uri: Uri,
 ) -> Result<TokioIo<TlsStream<TcpStream>>, BoxError> {
-    let host = uri
-        .host()
-        .unwrap_or_default()
-        .trim_matches(['[', ']'])
-        .to_owned();
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
@@ -75,14 +66,6 @@ pub(super) async fn get_with_headers(
         tls::config(root, query)?.map_or_else(|| ca::client("", None, None), ca::with_tls)?;
     let unanswered = |error| Failed::new(Kind::NotYet, &query.endpoint, chain(&error));
     let url = format!("{}/{path}", query.endpoint.trim_end_matches('/'));
-    let response = client
-        .get(url)
-        .timeout(limit(query))
-        .send()
-        .await
-        .map_err(unanswered)?;
-    Ok((
-        response.headers().clone(),
-        ca::text(response).await.map_err(unanswered)?,
-    ))
+    let response = client.get(url).timeout(limit(query)).send().await.map_err(unanswered)?;
+    Ok((response.headers().clone(), ca::text(response).await.map_err(unanswered)?))
 }

@@ -16,7 +16,8 @@ use crate::files::digest;
 
 #[derive(Debug)]
 pub(super) struct Verifier {
-    /// Certificates that were read on the members' hosts. Their issuer, names and extensions do not matter.
+    /// Certificates that were read on the members' hosts. Their issuer, names and extensions do not
+    /// matter.
     pub(super) fingerprints: Vec<String>,
     pub(super) roots: RootCertStore,
     /// Replaces the dialed host.
@@ -67,16 +68,11 @@ impl ServerCertVerifier for Verifier {
         let certificate = parse(certificate)?;
         let key = &certificate.public_key().subject_public_key.data;
         // In TLS 1.2, a scheme does not determine the curve.
-        let schemes = self
-            .algorithms
-            .mapping
-            .iter()
-            .filter(|(scheme, _)| *scheme == signature.scheme);
+        let schemes =
+            self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
         let mut algorithms = schemes.flat_map(|(_, algorithms)| *algorithms);
         if algorithms.any(|algorithm| {
-            algorithm
-                .verify_signature(key, message, signature.signature())
-                .is_ok()
+            algorithm.verify_signature(key, message, signature.signature()).is_ok()
         }) {
             return Ok(HandshakeSignatureValid::assertion());
         }
@@ -156,10 +152,8 @@ mod tests {
         let mut params = rcgen::CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(2020, 1, 1);
         let signing_key = rcgen::KeyPair::generate().expect("a key");
-        let expired = Pair {
-            cert: params.self_signed(&signing_key).expect("a certificate"),
-            signing_key,
-        };
+        let expired =
+            Pair { cert: params.self_signed(&signing_key).expect("a certificate"), signing_key };
         for version in rustls::ALL_VERSIONS {
             assert!(!connects(version, [&expired; 3]).await);
             assert!(connects(version, [own, own, own]).await);

@@ -1,7 +1,7 @@
 //! Reads a member's `/version` over the connection that then carries the gRPC calls.
 //!
-//! On a TLS port, etcd routes each HTTP/2 request by its content type (`grpcHandlerFunc`). Sharing the connection saves both
-//! sides a handshake.
+//! On a TLS port, etcd routes each HTTP/2 request by its content type (`grpcHandlerFunc`). Sharing
+//! the connection saves both sides a handshake.
 
 use std::{future::poll_fn, pin::pin};
 
@@ -28,16 +28,13 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// The oldest version that a member of the cluster can have. Without a cluster version, that is the one before this
-    /// member's, because etcd mixes only adjacent minor versions. A cluster with a token key has no old members.
+    /// The oldest version that a member of the cluster can have. Without a cluster version, that is
+    /// the one before this member's, because etcd mixes only adjacent minor versions. A cluster
+    /// with a token key has no old members.
     pub(super) fn oldest(&self, has_token_key: bool) -> Minor {
         Minor::of_cluster(&self.etcdcluster).unwrap_or_else(|| {
             let previous = Minor::parse(&self.etcdserver).map_or(0, |own| own.0.saturating_sub(1));
-            let managed = if has_token_key {
-                Minor::OLDEST_JOINED.0 + 1
-            } else {
-                0
-            };
+            let managed = if has_token_key { Minor::OLDEST_JOINED.0 + 1 } else { 0 };
             Minor(previous.max(managed))
         })
     }
@@ -83,11 +80,7 @@ mod tests {
                 etcdcluster: cluster.to_owned(),
                 storage: String::new(),
             };
-            assert_eq!(
-                version.oldest(has_token_key),
-                Minor(oldest),
-                "{server} in {cluster}"
-            );
+            assert_eq!(version.oldest(has_token_key), Minor(oldest), "{server} in {cluster}");
         }
     }
 }

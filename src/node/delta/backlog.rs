@@ -1,7 +1,8 @@
 //! Decides whether a member can afford a watch, before the watch is opened (ADR 29).
 //!
-//! A member decodes all changes since the start of a watch at once (`syncWatchers` in `watchable_store.go`), and its API
-//! does not report their size. All members store the same records, so they are measured in the file of any one.
+//! A member decodes all changes since the start of a watch at once (`syncWatchers` in
+//! `watchable_store.go`), and its API does not report their size. All members store the same
+//! records, so they are measured in the file of any one.
 
 use std::{io, ops::ControlFlow, path::Path};
 
@@ -13,14 +14,16 @@ use store::database::{
 use super::capture::Gap;
 use crate::files::bounded;
 
-/// The member's heap grows by about four times the backlog: it decodes the records, encodes the response, and collects
-/// its garbage late. This keeps that below 256 MiB, which `cargo lab bench deltas` measures.
+/// The member's heap grows by about four times the backlog: it decodes the records, encodes the
+/// response, and collects its garbage late. This keeps that below 256 MiB, which `cargo lab bench
+/// deltas` measures.
 const MAX_BYTES: u64 = 48 << 20;
 
 /// What a change counts for besides its record, because the member builds an event for each.
 const EVENT_BYTES: u64 = 200;
 
-/// The least space that a change takes in the file: its header in the page, its revision, and a key of one byte.
+/// The least space that a change takes in the file: its header in the page, its revision, and a key
+/// of one byte.
 const MIN_STORED_BYTES: u64 = 36;
 
 /// What is known about the changes that a watch would read.
@@ -38,15 +41,11 @@ impl Backlog {
     /// What follows from the size of the whole database.
     pub(crate) fn within(used_bytes: u64) -> Self {
         let most = (used_bytes / MIN_STORED_BYTES).saturating_mul(MIN_STORED_BYTES + EVENT_BYTES);
-        if (1..=MAX_BYTES).contains(&most) {
-            Self::Small
-        } else {
-            Self::Unknown
-        }
+        if (1..=MAX_BYTES).contains(&most) { Self::Small } else { Self::Unknown }
     }
 
-    /// Measures the changes since revision `from` in the data directory of a member that has reached `to`. It takes no
-    /// lock, reads at most about the limit, and blocks.
+    /// Measures the changes since revision `from` in the data directory of a member that has
+    /// reached `to`. It takes no lock, reads at most about the limit, and blocks.
     pub fn measure(data_directory: &Path, from: i64, to: i64) -> io::Result<Self> {
         let database = Database::new(bounded::open(&data_directory.join("member/snap/db"))?)?;
         let compacted = compacted_revision(&database)?;
@@ -57,9 +56,8 @@ impl Backlog {
         let (mut oldest, mut bytes) = (None, 0);
         database.visit_backwards(KEYS, |key, record| {
             let revision = revision_of(key);
-            let is_next = oldest.map_or(revision >= to, |later| {
-                (later - 1..=later).contains(&revision)
-            });
+            let is_next =
+                oldest.map_or(revision >= to, |later| (later - 1..=later).contains(&revision));
             if !is_next || revision < from || bytes > MAX_BYTES {
                 return ControlFlow::Break(());
             }
@@ -68,10 +66,9 @@ impl Backlog {
             ControlFlow::Continue(())
         })?;
         Ok(match oldest {
-            _ if bytes > MAX_BYTES => Self::Gap(Gap::TooManyBytes {
-                from,
-                limit_mib: MAX_BYTES >> 20,
-            }),
+            _ if bytes > MAX_BYTES => {
+                Self::Gap(Gap::TooManyBytes { from, limit_mib: MAX_BYTES >> 20 })
+            }
             // A compaction at `from` may have removed that revision itself.
             Some(oldest) if oldest <= from + 1 => Self::Small,
             _ => Self::Unknown,

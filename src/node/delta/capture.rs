@@ -14,8 +14,8 @@ use tokio::{sync::mpsc, time::timeout};
 
 use crate::client::PROBE_KEY;
 
-/// For every 1,000 revisions that it sends, a member reads all remaining ones while it blocks writes
-/// (`syncWatchers` in `watchable_store.go`). Beyond this backlog, a snapshot is cheaper.
+/// For every 1,000 revisions that it sends, a member reads all remaining ones while it blocks
+/// writes (`syncWatchers` in `watchable_store.go`). Beyond this backlog, a snapshot is cheaper.
 const MAX_REVISIONS: i64 = 200_000;
 
 /// The largest response that is accepted in one piece.
@@ -82,17 +82,10 @@ pub struct Position {
 impl Position {
     /// Reads it with quorum.
     pub async fn read(client: &mut Client) -> Result<Self, CaptureError> {
-        let read = client
-            .get(PROBE_KEY, Some(GetOptions::new().with_count_only()))
-            .await?;
-        let header = read
-            .header()
-            .ok_or_else(|| interrupted("a response has no header"))?;
+        let read = client.get(PROBE_KEY, Some(GetOptions::new().with_count_only())).await?;
+        let header = read.header().ok_or_else(|| interrupted("a response has no header"))?;
         let members = client.member_list().await?;
-        let voters = members
-            .members()
-            .iter()
-            .filter(|member| !member.is_learner());
+        let voters = members.members().iter().filter(|member| !member.is_learner());
         Ok(Self {
             membership: membership(header.cluster_id(), voters.map(etcd_client::Member::id)),
             revision: header.revision(),
@@ -104,7 +97,8 @@ fn interrupted(why: &str) -> CaptureError {
     CaptureError::Interrupted(why.to_owned())
 }
 
-/// Sends the content of the delta `entry` to `chunks`. After an error, what was sent must be discarded.
+/// Sends the content of the delta `entry` to `chunks`. After an error, what was sent must be
+/// discarded.
 pub async fn capture(
     client: &Client,
     entry: &Entry,
@@ -124,14 +118,7 @@ pub async fn capture(
         to,
     };
     let timeline = entry.timeline.to_string();
-    capture
-        .write(&Line::Begin {
-            format: FORMAT,
-            timeline,
-            from,
-            to,
-        })
-        .await?;
+    capture.write(&Line::Begin { format: FORMAT, timeline, from, to }).await?;
     // Fragments bound the memory, but cost the member far more time, so they are the fallback.
     if from < to {
         match capture.watch(false).await {
@@ -144,7 +131,9 @@ pub async fn capture(
 }
 
 fn is_too_large(error: &etcd_client::Error) -> bool {
-    matches!(error, etcd_client::Error::GRpcStatus(status) if status.code() == tonic::Code::OutOfRange)
+    matches!(
+        error, etcd_client::Error::GRpcStatus(status) if status.code() == tonic::Code::OutOfRange
+    )
 }
 
 struct Capture<'a> {
@@ -161,12 +150,10 @@ struct Capture<'a> {
 }
 
 impl Capture<'_> {
-    /// Starts at a revision that is already saved: up to 3.5.15, a watch that starts at the compacted
-    /// revision silently loses its deletions.
+    /// Starts at a revision that is already saved: up to 3.5.15, a watch that starts at the
+    /// compacted revision silently loses its deletions.
     async fn watch(&mut self, is_fragmented: bool) -> Result<(), CaptureError> {
-        let all = WatchOptions::new()
-            .with_all_keys()
-            .with_start_revision(self.reached);
+        let all = WatchOptions::new().with_all_keys().with_start_revision(self.reached);
         let (options, limit) = if is_fragmented {
             (all.with_fragment(), usize::MAX)
         } else {
@@ -191,9 +178,8 @@ impl Capture<'_> {
                 return Err(interrupted(response.cancel_reason()));
             }
             let events = response.events().iter();
-            let events: Vec<&Event> = events
-                .filter(|event| revisions.contains(&revision(event)))
-                .collect();
+            let events: Vec<&Event> =
+                events.filter(|event| revisions.contains(&revision(event))).collect();
             self.write_leases(&events).await?;
             for event in events {
                 self.write_event(event).await?;
@@ -206,8 +192,8 @@ impl Capture<'_> {
             if last > self.to || (last == self.to && !is_fragmented) {
                 return Ok(());
             }
-            // The client hides whether more fragments follow. etcd sends them without interruption, so
-            // the response to any other request marks their end.
+            // The client hides whether more fragments follow. etcd sends them without interruption,
+            // so the response to any other request marks their end.
             if last == self.to && !is_ending {
                 stream.watch(PROBE_KEY, None).await?;
                 is_ending = true;
@@ -217,9 +203,7 @@ impl Capture<'_> {
 
     async fn write_leases(&mut self, events: &[&Event]) -> Result<(), CaptureError> {
         let ids = events.iter().filter_map(|event| Some(event.kv()?.lease()));
-        let new: Vec<i64> = ids
-            .filter(|id| *id != 0 && self.leases.insert(*id))
-            .collect();
+        let new: Vec<i64> = ids.filter(|id| *id != 0 && self.leases.insert(*id)).collect();
         for ids in new.chunks(CONCURRENT_LEASES) {
             let client = self.client;
             let reads = ids.iter().map(|&id| async move {
@@ -237,10 +221,7 @@ impl Capture<'_> {
     async fn write_event(&mut self, event: &Event) -> Result<(), CaptureError> {
         let revision = revision(event);
         let is_next = (self.reached..=self.reached + 1).contains(&revision);
-        let pair = event
-            .kv()
-            .filter(|_| is_next)
-            .ok_or(Gap::Skipped(self.reached + 1))?;
+        let pair = event.kv().filter(|_| is_next).ok_or(Gap::Skipped(self.reached + 1))?;
         (self.reached, self.unsaved) = (revision, revision + 1);
         let key = Key::new(pair.key());
         let line = match event.event_type() {

@@ -49,11 +49,7 @@ pub(super) fn remove(
     if let Some(shared) = ledger.shared.get_mut(path) {
         let was_user = shared.owners.remove(owner);
         if !shared.owners.is_empty() || !shared.is_created {
-            return Ok(if was_user {
-                Outcome::Updated
-            } else {
-                Outcome::NotNeeded
-            });
+            return Ok(if was_user { Outcome::Updated } else { Outcome::NotNeeded });
         }
         ledger.shared.remove(path);
     } else if let Some(entry) = ledger.owners.get_mut(owner) {

@@ -27,10 +27,7 @@ pub(super) fn track(
     let found = fs::symlink_metadata(&path).ok();
     if found.as_ref().is_some_and(Metadata::is_symlink) {
         // Do not advise moving the link away: it may point to a member's data.
-        let message = format!(
-            "{} is a symbolic link, but must be a directory",
-            desired.path
-        );
+        let message = format!("{} is a symbolic link, but must be a directory", desired.path);
         let hint = "Replace it with a bind mount of its target, and add the mount to /etc/fstab.";
         return Err(Failed::new(Kind::Unmanaged, &desired.path, message).hint(hint));
     }
@@ -51,11 +48,7 @@ pub(super) fn track(
             Err(Failed::unmanaged(&desired.path))
         }
         Ownership::Own | Ownership::Unknown => {
-            let kind = if desired.data {
-                ItemKind::Data
-            } else {
-                ItemKind::Directory
-            };
+            let kind = if desired.data { ItemKind::Data } else { ItemKind::Directory };
             ledger.track(root, owner, &desired.path, kind, None);
             Ok(())
         }
@@ -85,16 +78,9 @@ pub(super) fn create(root: &Root, ledger: &Ledger, desired: &Directory) -> Resul
     };
     // The service cannot write to files that an operator restored as root.
     let content_was_chowned = desired.data && Tree::open(&path)?.change_owner(ids)?;
-    let is_preexisting = ledger
-        .shared
-        .get(&desired.path)
-        .is_some_and(|shared| !shared.is_created);
+    let is_preexisting = ledger.shared.get(&desired.path).is_some_and(|shared| !shared.is_created);
     if Ids::of(&found) == ids && found.mode() & 0o7777 == desired.mode {
-        return Ok(if content_was_chowned {
-            Outcome::Updated
-        } else {
-            Outcome::NotNeeded
-        });
+        return Ok(if content_was_chowned { Outcome::Updated } else { Outcome::NotNeeded });
     }
     if is_preexisting {
         return secure_preexisting(&path, &found);
@@ -126,24 +112,13 @@ pub(crate) fn check_not_unmanaged_data(
 /// obtain other users' keys and data.
 pub(crate) fn secure_preexisting(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
     let (root, before) = (record::root_ids(), found.mode() & 0o7777);
-    let others = if found.gid() == root.gid {
-        0o002
-    } else {
-        0o022
-    };
+    let others = if found.gid() == root.gid { 0o002 } else { 0o022 };
     let mode = before & !others;
-    let mode = if mode & 0o001 == 0 {
-        mode | 0o111
-    } else {
-        mode
-    };
+    let mode = if mode & 0o001 == 0 { mode | 0o111 } else { mode };
     if found.uid() == root.uid && mode == before {
         return Ok(Outcome::NotNeeded);
     }
-    let ids = Ids {
-        uid: root.uid,
-        gid: found.gid(),
-    };
+    let ids = Ids { uid: root.uid, gid: found.gid() };
     atomic::protect_directory(path, ids, mode)?;
     Ok(Outcome::Updated)
 }

@@ -38,11 +38,7 @@ impl<'a> From<&'a File> for DesiredFile<'a> {
     fn from(file: &'a File) -> Self {
         let sharing = match (file.shared, file.unit) {
             (true, unit) => Sharing::Shared {
-                kind: if unit {
-                    SharedKind::Unit
-                } else {
-                    SharedKind::File
-                },
+                kind: if unit { SharedKind::Unit } else { SharedKind::File },
                 follows: file.follows,
             },
             (false, true) => Sharing::Own(ItemKind::Unit),
@@ -90,9 +86,7 @@ pub(super) fn track(
         }
         _ => {}
     }
-    let sha256 = desired
-        .is_hashed
-        .then(|| ledger.fingerprint(desired.path, desired.content));
+    let sha256 = desired.is_hashed.then(|| ledger.fingerprint(desired.path, desired.content));
     match desired.sharing {
         Sharing::Own(kind) => ledger.track(root, owner, desired.path, kind, sha256),
         Sharing::Shared { kind, follows } => {
@@ -153,9 +147,5 @@ pub(super) fn write(root: &Root, desired: &DesiredFile<'_>) -> Result<Outcome, F
     }
     create_parents(&path)?;
     atomic::write(&path, desired.content, ids, desired.mode)?;
-    Ok(if found.is_some() {
-        Outcome::Updated
-    } else {
-        Outcome::Added
-    })
+    Ok(if found.is_some() { Outcome::Updated } else { Outcome::Added })
 }

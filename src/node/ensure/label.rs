@@ -1,5 +1,5 @@
-//! `SELinux` labels. A new file inherits the label of its directory, but the policy may assign it another by its path, as it
-//! does for `/opt/bin`.
+//! `SELinux` labels. A new file inherits the label of its directory, but the policy may assign it
+//! another by its path, as it does for `/opt/bin`.
 
 use crate::{
     files::root::{Root, parents},
@@ -9,7 +9,8 @@ use crate::{
 /// Exists if `SELinux` is enabled.
 const SELINUX: &str = "/sys/fs/selinux/enforce";
 
-/// The paths that a call creates or replaces. Other paths keep their labels, which an operator may have set.
+/// The paths that a call creates or replaces. Other paths keep their labels, which an operator may
+/// have set.
 pub(crate) struct Written(Vec<String>);
 
 impl Written {
@@ -26,8 +27,8 @@ impl Written {
         self.0.push(path.to_owned());
     }
 
-    /// Gives the paths the labels of the host's policy. If that fails, they keep the inherited labels, with which the
-    /// services usually run.
+    /// Gives the paths the labels of the host's policy. If that fails, they keep the inherited
+    /// labels, with which the services usually run.
     pub(crate) fn relabel(&mut self, root: &Root) {
         if self.0.is_empty() || !root.at(SELINUX).exists() {
             return;

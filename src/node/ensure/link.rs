@@ -50,9 +50,7 @@ pub(crate) fn track(
     } else {
         ledger.track(root, owner, &desired.path, ItemKind::Link, None);
         let items = ledger.owners.get_mut(owner).map(|entry| &mut entry.items);
-        if let Some(link) = items
-            .and_then(|items| items.get_mut(&desired.path))
-            .filter(|_| is_new)
+        if let Some(link) = items.and_then(|items| items.get_mut(&desired.path)).filter(|_| is_new)
         {
             link.is_created = true;
         }
@@ -91,9 +89,5 @@ pub(crate) fn create(root: &Root, desired: &Link) -> Result<Outcome, Failed> {
     }
     create_parents(&path)?;
     atomic::link(&path, &desired.target)?;
-    Ok(if found {
-        Outcome::Updated
-    } else {
-        Outcome::Added
-    })
+    Ok(if found { Outcome::Updated } else { Outcome::Added })
 }

@@ -21,19 +21,15 @@ pub(super) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
         "{point} is listed in /etc/fstab but is not mounted, and {path} belongs on that disk"
     );
     Err(Failed::new(Kind::Conflict, path, message).hint(format!(
-        "Run `mount {point}` on this host, or remove it from /etc/fstab if the disk is lost. \
-         Then apply again."
+        "Run `mount {point}` on this host, or remove it from /etc/fstab if the disk is lost. Then \
+         apply again."
     )))
 }
 
 /// The mount points of a table in fstab(5) format.
 fn mount_points(table: &str) -> impl Iterator<Item = &Path> {
-    let entries = table
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'));
-    entries
-        .filter_map(|line| line.split_whitespace().nth(1))
-        .map(Path::new)
+    let entries = table.lines().filter(|line| !line.trim_start().starts_with('#'));
+    entries.filter_map(|line| line.split_whitespace().nth(1)).map(Path::new)
 }
 
 #[cfg(test)]
@@ -44,10 +40,7 @@ mod tests {
     #[test]
     fn rejects_a_directory_under_an_unmounted_disk() {
         let host = TestHost::new();
-        host.write(
-            "/etc/fstab",
-            "/dev/a / ext4\n#/dev/b /srv ext4\n/dev/c /srv/etcd/ xfs\n",
-        );
+        host.write("/etc/fstab", "/dev/a / ext4\n#/dev/b /srv ext4\n/dev/c /srv/etcd/ xfs\n");
         assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
         assert!(check_mounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
         host.write("/proc/self/mounts", "/dev/c /srv/etcd xfs rw 0 0\n");

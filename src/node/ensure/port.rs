@@ -31,11 +31,8 @@ pub(super) fn claim(
         ports.push(number);
     }
     let previous = &ledger.owner_mut(owner, id)?.ports.clone();
-    let new: Vec<u32> = ports
-        .iter()
-        .filter(|port| !previous.contains(port))
-        .map(|port| u32::from(*port))
-        .collect();
+    let new: Vec<u32> =
+        ports.iter().filter(|port| !previous.contains(port)).map(|port| u32::from(*port)).collect();
     for fact in port::facts(&new, ledger, &[]) {
         // An adopted member is already listening.
         let is_own = !fact.unit.is_empty() && ledger.units(owner).any(|unit| unit == fact.unit);

@@ -18,9 +18,7 @@ const B: &str = "etcd_cluster/b";
 const CONF: &str = "/etc/etcd/a.yaml";
 
 pub(crate) fn file(path: &str, content: &str) -> Item {
-    Item {
-        item: Some(Desired::File(plain_file(path, content))),
-    }
+    Item { item: Some(Desired::File(plain_file(path, content))) }
 }
 
 fn plain_file(path: &str, content: &str) -> File {
@@ -35,12 +33,7 @@ fn plain_file(path: &str, content: &str) -> File {
 }
 
 fn shared_file(path: &str, content: &str) -> Item {
-    Item {
-        item: Some(Desired::File(File {
-            shared: true,
-            ..plain_file(path, content)
-        })),
-    }
+    Item { item: Some(Desired::File(File { shared: true, ..plain_file(path, content) })) }
 }
 
 pub(crate) fn directory(path: &str, shared: bool, data: bool) -> Item {
@@ -68,11 +61,7 @@ fn link(path: &str, target: &str, skip_if_unmanaged: bool) -> Item {
 }
 
 fn absent(path: &str) -> Item {
-    Item {
-        item: Some(Desired::Absent(Absent {
-            path: path.to_owned(),
-        })),
-    }
+    Item { item: Some(Desired::Absent(Absent { path: path.to_owned() })) }
 }
 
 pub(crate) fn request(owner: &str, items: Vec<Item>) -> EnsureRequest {
@@ -94,22 +83,11 @@ fn kind(result: Result<Vec<Outcome>, Failed>) -> Kind {
 }
 
 fn recorded(host: &TestHost, path: &str) -> (String, String) {
-    let query = crate::proto::FileQuery {
-        path: path.to_owned(),
-        content: false,
-    };
-    let request = ObserveRequest {
-        files: vec![query],
-        ..ObserveRequest::default()
-    };
+    let query = crate::proto::FileQuery { path: path.to_owned(), content: false };
+    let request = ObserveRequest { files: vec![query], ..ObserveRequest::default() };
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let observed = runtime
-        .block_on(observe::observe(host.root(), request))
-        .expect("facts");
-    (
-        observed.files[0].sha256.clone(),
-        observed.files[0].recorded_sha256.clone(),
-    )
+    let observed = runtime.block_on(observe::observe(host.root(), request)).expect("facts");
+    (observed.files[0].sha256.clone(), observed.files[0].recorded_sha256.clone())
 }
 
 #[test]
@@ -122,21 +100,11 @@ fn reports_outcomes_and_is_idempotent() {
             link("/opt/bin/x", "/opt/x/1/x", false),
         ]
     };
-    assert_eq!(
-        put(&host, A, items()).expect("created"),
-        [Outcome::Added; 3]
-    );
+    assert_eq!(put(&host, A, items()).expect("created"), [Outcome::Added; 3]);
     let before = host.read("/var/lib/etcd-node/ledger.json");
-    assert_eq!(
-        put(&host, A, items()).expect("there"),
-        [Outcome::NotNeeded; 3]
-    );
+    assert_eq!(put(&host, A, items()).expect("there"), [Outcome::NotNeeded; 3]);
     assert_eq!(host.read("/var/lib/etcd-node/ledger.json"), before);
-    let changed = put(
-        &host,
-        A,
-        vec![file(CONF, "two"), link("/opt/bin/x", "/opt/x/2/x", false)],
-    );
+    let changed = put(&host, A, vec![file(CONF, "two"), link("/opt/bin/x", "/opt/x/2/x", false)]);
     assert_eq!(changed.expect("changed"), [Outcome::Updated; 2]);
     assert_eq!(host.read(CONF), "two");
     let found = fs::metadata(host.root().at(CONF)).expect("a file");
@@ -148,21 +116,12 @@ fn reports_outcomes_and_is_idempotent() {
 #[test]
 fn repairs_a_changed_mode() {
     let host = TestHost::new();
-    put(
-        &host,
-        A,
-        vec![file(CONF, "one"), directory("/srv/a", false, true)],
-    )
-    .expect("created");
+    put(&host, A, vec![file(CONF, "one"), directory("/srv/a", false, true)]).expect("created");
     for path in [CONF, "/srv/a"] {
         fs::set_permissions(host.root().at(path), fs::Permissions::from_mode(0o777))
             .expect("opened");
     }
-    let outcomes = put(
-        &host,
-        A,
-        vec![file(CONF, "one"), directory("/srv/a", false, true)],
-    );
+    let outcomes = put(&host, A, vec![file(CONF, "one"), directory("/srv/a", false, true)]);
     assert_eq!(outcomes.expect("repaired"), [Outcome::Updated; 2]);
 }
 
@@ -214,31 +173,16 @@ fn never_changes_unmanaged_paths() {
     host.write(CONF, "theirs");
     host.write("/srv/full/file", "theirs");
     host.write("/opt/bin/etcdctl", "theirs");
-    assert_eq!(
-        kind(put(&host, A, vec![file(CONF, "ours")])),
-        Kind::Unmanaged
-    );
+    assert_eq!(kind(put(&host, A, vec![file(CONF, "ours")])), Kind::Unmanaged);
     assert_eq!(
         kind(put(&host, A, vec![file(CONF, "theirs")])),
         Kind::Unmanaged,
         "even with identical content"
     );
-    assert_eq!(
-        kind(put(&host, A, vec![shared_file(CONF, "ours")])),
-        Kind::Unmanaged
-    );
-    assert_eq!(
-        kind(put(&host, A, vec![directory("/srv/full", false, false)])),
-        Kind::Unmanaged
-    );
-    assert_eq!(
-        kind(put(&host, A, vec![directory(CONF, false, false)])),
-        Kind::Unmanaged
-    );
-    assert_eq!(
-        kind(put(&host, A, vec![link("/opt/bin/etcdctl", "/x", false)])),
-        Kind::Unmanaged
-    );
+    assert_eq!(kind(put(&host, A, vec![shared_file(CONF, "ours")])), Kind::Unmanaged);
+    assert_eq!(kind(put(&host, A, vec![directory("/srv/full", false, false)])), Kind::Unmanaged);
+    assert_eq!(kind(put(&host, A, vec![directory(CONF, false, false)])), Kind::Unmanaged);
+    assert_eq!(kind(put(&host, A, vec![link("/opt/bin/etcdctl", "/x", false)])), Kind::Unmanaged);
     assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Unmanaged);
     let skipped = put(&host, A, vec![link("/opt/bin/etcdctl", "/x", true)]).expect("left alone");
     assert_eq!(skipped, [Outcome::NotNeeded]);
@@ -305,22 +249,11 @@ fn adopts_an_empty_directory_or_mount_point() {
 #[test]
 fn owners_exclude_each_other() {
     let host = TestHost::new();
-    put(
-        &host,
-        A,
-        vec![file(CONF, "a"), directory("/srv/a", false, true)],
-    )
-    .expect("created");
+    put(&host, A, vec![file(CONF, "a"), directory("/srv/a", false, true)]).expect("created");
     assert_eq!(kind(put(&host, B, vec![file(CONF, "a")])), Kind::Conflict);
     assert_eq!(kind(put(&host, B, vec![absent(CONF)])), Kind::Conflict);
-    assert_eq!(
-        kind(put(&host, B, vec![directory("/srv/a", false, false)])),
-        Kind::Conflict
-    );
-    let twin = EnsureRequest {
-        id: "another".to_owned(),
-        ..request(A, Vec::new())
-    };
+    assert_eq!(kind(put(&host, B, vec![directory("/srv/a", false, false)])), Kind::Conflict);
+    let twin = EnsureRequest { id: "another".to_owned(), ..request(A, Vec::new()) };
     let failed = ensure(host.root(), &twin, "test").expect_err("another of the same name");
     assert_eq!(failed.0.kind(), Kind::Conflict);
 }
@@ -359,24 +292,11 @@ fn removes_a_shared_file_with_its_last_owner() {
     let host = TestHost::new();
     let path = "/etc/etcd/issuers/main.json";
     put(&host, A, vec![shared_file(path, "{}")]).expect("created");
-    assert_eq!(
-        put(&host, B, vec![shared_file(path, "{}")]).expect("there"),
-        [Outcome::NotNeeded]
-    );
-    assert_eq!(
-        kind(put(&host, B, vec![file(path, "{}")])),
-        Kind::Conflict,
-        "the file is shared"
-    );
-    assert_eq!(
-        put(&host, A, vec![absent(path)]).expect("one less"),
-        [Outcome::Updated]
-    );
+    assert_eq!(put(&host, B, vec![shared_file(path, "{}")]).expect("there"), [Outcome::NotNeeded]);
+    assert_eq!(kind(put(&host, B, vec![file(path, "{}")])), Kind::Conflict, "the file is shared");
+    assert_eq!(put(&host, A, vec![absent(path)]).expect("one less"), [Outcome::Updated]);
     assert!(host.exists(path));
-    assert_eq!(
-        put(&host, A, vec![absent(path)]).expect("again"),
-        [Outcome::NotNeeded]
-    );
+    assert_eq!(put(&host, A, vec![absent(path)]).expect("again"), [Outcome::NotNeeded]);
     put(&host, B, vec![absent(path)]).expect("the last");
     assert!(!host.exists(path));
 }
@@ -385,15 +305,9 @@ fn removes_a_shared_file_with_its_last_owner() {
 fn removes_a_file_that_is_no_longer_desired() {
     let host = TestHost::new();
     put(&host, A, vec![file(CONF, "a")]).expect("created");
-    assert_eq!(
-        put(&host, A, vec![absent(CONF)]).expect("gone"),
-        [Outcome::Updated]
-    );
+    assert_eq!(put(&host, A, vec![absent(CONF)]).expect("gone"), [Outcome::Updated]);
     assert!(!host.exists(CONF));
-    assert_eq!(
-        put(&host, A, vec![absent(CONF)]).expect("gone"),
-        [Outcome::NotNeeded]
-    );
+    assert_eq!(put(&host, A, vec![absent(CONF)]).expect("gone"), [Outcome::NotNeeded]);
     host.write(CONF, "theirs now");
     assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Unmanaged);
 }
@@ -405,22 +319,13 @@ fn recognizes_files_of_an_interrupted_run() {
     // Simulate a kill before and after the file is written.
     for written in [false, true] {
         let mut ledger = Ledger::load(host.root()).expect("a ledger");
-        file::track(
-            host.root(),
-            &mut ledger,
-            A,
-            &(&plain_file(CONF, "two")).into(),
-        )
-        .expect("ours");
+        file::track(host.root(), &mut ledger, A, &(&plain_file(CONF, "two")).into()).expect("ours");
         ledger.save(host.root()).expect("saved");
         if written {
             fs::write(host.root().at(CONF), "two").expect("written");
         }
         let (sha256, recorded) = recorded(&host, CONF);
-        assert_eq!(
-            sha256, recorded,
-            "an interrupted write is not drift (written: {written})"
-        );
+        assert_eq!(sha256, recorded, "an interrupted write is not drift (written: {written})");
     }
     assert_eq!(
         put(&host, A, vec![file(CONF, "two")]).expect("ours"),
@@ -444,22 +349,14 @@ fn the_recorded_hash_of_a_secret_is_not_its_plain_sha256() {
     let (sha256, recorded) = recorded(&host, path);
     assert_eq!(sha256, recorded);
     assert_ne!(sha256, digest::bytes(b"1234"));
-    assert!(
-        !host
-            .read("/var/lib/etcd-node/ledger.json")
-            .contains(&digest::bytes(b"1234"))
-    );
+    assert!(!host.read("/var/lib/etcd-node/ledger.json").contains(&digest::bytes(b"1234")));
 }
 
 #[test]
 fn rejects_ports_that_are_claimed_or_in_use() {
     let host = TestHost::new();
     let claim = |owner: &str, ports: Vec<u32>| {
-        let request = EnsureRequest {
-            claims_ports: true,
-            ports,
-            ..request(owner, Vec::new())
-        };
+        let request = EnsureRequest { claims_ports: true, ports, ..request(owner, Vec::new()) };
         ensure(host.root(), &request, "test").map(|_| Vec::new())
     };
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
@@ -481,22 +378,12 @@ fn rejects_ports_that_are_claimed_or_in_use() {
 fn rejects_non_canonical_paths_and_malformed_requests() {
     let host = TestHost::new();
     for path in ["etc/a", "/etc/../root/a", "/etc//a", "/"] {
-        for item in [
-            file(path, "x"),
-            directory(path, false, false),
-            link(path, "/x", false),
-            absent(path),
-        ] {
-            assert_eq!(
-                kind(put(&host, A, vec![item])),
-                Kind::InvalidRequest,
-                "{path}"
-            );
+        for item in
+            [file(path, "x"), directory(path, false, false), link(path, "/x", false), absent(path)]
+        {
+            assert_eq!(kind(put(&host, A, vec![item])), Kind::InvalidRequest, "{path}");
         }
     }
-    assert_eq!(
-        kind(put(&host, A, vec![Item { item: None }])),
-        Kind::InvalidRequest
-    );
+    assert_eq!(kind(put(&host, A, vec![Item { item: None }])), Kind::InvalidRequest);
     assert_eq!(kind(put(&host, "a", Vec::new())), Kind::InvalidRequest);
 }

@@ -30,10 +30,7 @@ const OWN_BINARY: &str = "/proc/self/exe";
 pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     let is_newer = version(root)
         .and_then(|installed| {
-            Some((
-                Version::parse(&installed).ok()?,
-                Version::parse(record::VERSION).ok()?,
-            ))
+            Some((Version::parse(&installed).ok()?, Version::parse(record::VERSION).ok()?))
         })
         .is_some_and(|(installed, own)| installed > own);
     if is_newer || is_running(root) {
@@ -48,17 +45,14 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     if before.as_deref() == Some(Path::new(&directory)) {
         return Ok(Outcome::NotNeeded);
     }
-    // The link must not survive a power cut without its target, whose path the launch script does not sync.
+    // The link must not survive a power cut without its target, whose path the launch script does
+    // not sync.
     let cached = root.at(&directory);
     atomic::sync_directory(&cached)
         .and_then(|()| atomic::sync_parent(&cached))
         .map_err(|error| Failed::io("writing", &cached, &error))?;
     atomic::link(&current, &directory)?;
-    Ok(if before.is_some() {
-        Outcome::Updated
-    } else {
-        Outcome::Added
-    })
+    Ok(if before.is_some() { Outcome::Updated } else { Outcome::Added })
 }
 
 /// Copies the binary into the cache if it is missing. Removing the host's last owner may have

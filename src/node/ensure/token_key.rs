@@ -1,5 +1,5 @@
-//! The key with which a cluster's members sign and verify tokens (ADR 25). It is generated on one host, and encrypted
-//! on its way to the others.
+//! The key with which a cluster's members sign and verify tokens (ADR 25). It is generated on one
+//! host, and encrypted on its way to the others.
 
 use formats::member::TOKEN_KEY_SUFFIX;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
@@ -33,9 +33,7 @@ pub(super) fn expand(key: &TokenKey) -> Result<Vec<Item>, Failed> {
         content,
         ..File::default()
     };
-    Ok(vec![Item {
-        item: Some(Desired::File(file)),
-    }])
+    Ok(vec![Item { item: Some(Desired::File(file)) }])
 }
 
 /// Encrypts a token key to the recipient that another helper offered.
@@ -51,7 +49,5 @@ pub(crate) fn seal(
     }
     let place = root.checked_path(path)?;
     let key = bounded::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;
-    Ok(SealTokenKeyResponse {
-        sealed: transit::seal(&Secret::new(key.bytes), &request.recipient)?,
-    })
+    Ok(SealTokenKeyResponse { sealed: transit::seal(&Secret::new(key.bytes), &request.recipient)? })
 }

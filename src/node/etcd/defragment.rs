@@ -81,9 +81,7 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         healthy.push(member.id);
     }
     if !Quorum::of(healthy.len() + 1).allows_disruption(healthy.len()) {
-        return Ok(
-            "postponed: the other members would not have quorum without this one".to_owned(),
-        );
+        return Ok("postponed: the other members would not have quorum without this one".to_owned());
     }
     if fact.leader_id == fact.member_id
         && let Some(successor) = healthy.first()
@@ -96,13 +94,8 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         let moved = move_leader(root, &request).await;
         moved.map_err(|failed| failed.0.message)?;
     }
-    let long_query = EtcdQuery {
-        timeout_ms: TIMEOUT_MS,
-        ..own.clone()
-    };
-    defragment(root, &long_query)
-        .await
-        .map_err(|failed| failed.0.message)?;
+    let long_query = EtcdQuery { timeout_ms: TIMEOUT_MS, ..own.clone() };
+    defragment(root, &long_query).await.map_err(|failed| failed.0.message)?;
     let after = observe::member(root, &own).await;
     Ok(format!(
         "defragmented from {} MiB to {} MiB",
@@ -116,7 +109,8 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
     client.defragment().await.map(|_| ()).map_err(failed)
 }
 
-/// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be disrupted.
+/// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be
+/// disrupted.
 fn allows_maintenance(fact: &EtcdFact) -> bool {
     let health = MemberHealth::of(Probe {
         is_reachable: fact.reachable,
@@ -138,13 +132,8 @@ fn skip_reason(fact: &EtcdFact) -> Option<String> {
     let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
     let free = size - used;
     let is_worth_it = free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR;
-    (!is_worth_it).then(|| {
-        format!(
-            "not needed: only {} of {} MiB can be reclaimed",
-            free >> 20,
-            size >> 20
-        )
-    })
+    (!is_worth_it)
+        .then(|| format!("not needed: only {} of {} MiB can be reclaimed", free >> 20, size >> 20))
 }
 
 #[cfg(test)]
@@ -173,19 +162,14 @@ mod tests {
 
     #[test]
     fn maintenance_needs_a_known_leader_and_no_corrupt_alarm() {
-        for (leader_id, alarm, is_allowed) in [
-            (1, "NOSPACE", true),
-            (0, "NOSPACE", false),
-            (1, "CORRUPT", false),
-        ] {
+        for (leader_id, alarm, is_allowed) in
+            [(1, "NOSPACE", true), (0, "NOSPACE", false), (1, "CORRUPT", false)]
+        {
             let fact = EtcdFact {
                 reachable: true,
                 linearizable: true,
                 leader_id,
-                alarms: vec![crate::proto::EtcdAlarm {
-                    member_id: 0,
-                    kind: alarm.to_owned(),
-                }],
+                alarms: vec![crate::proto::EtcdAlarm { member_id: 0, kind: alarm.to_owned() }],
                 ..EtcdFact::default()
             };
             assert_eq!(allows_maintenance(&fact), is_allowed, "{fact:?}");

@@ -17,10 +17,8 @@ pub(crate) async fn start(
 ) -> Result<(Chunks, impl Future<Output = Result<(), Failed>>), Failed> {
     let key = FileKey::from_bytes(&request.file_key)
         .ok_or_else(|| Failed::invalid("DownloadSnapshot", "the file key has the wrong length"))?;
-    let link = Link {
-        url: request.url,
-        ca_pem: Some(request.ca_pem).filter(|pem| !pem.is_empty()),
-    };
+    let link =
+        Link { url: request.url, ca_pem: Some(request.ca_pem).filter(|pem| !pem.is_empty()) };
     let download = Download::start(&link).await;
     let download = download.map_err(|error| failure(&error))?;
     let (sender, chunks) = install::channel();
@@ -42,16 +40,10 @@ pub(crate) async fn concatenate(
     requests: Vec<DownloadSnapshotRequest>,
     sender: install::Sender,
 ) -> Result<(), Failed> {
-    let ca_pem = requests
-        .first()
-        .map(|first| first.ca_pem.clone())
-        .unwrap_or_default();
+    let ca_pem = requests.first().map(|first| first.ca_pem.clone()).unwrap_or_default();
     for request in requests.into_iter().take_while(|_| !sender.is_closed()) {
-        let (mut chunks, feeding) = start(DownloadSnapshotRequest {
-            ca_pem: ca_pem.clone(),
-            ..request
-        })
-        .await?;
+        let (mut chunks, feeding) =
+            start(DownloadSnapshotRequest { ca_pem: ca_pem.clone(), ..request }).await?;
         let sender = &sender;
         let forwarding = async move {
             while let Some(chunk) = chunks.recv().await {

@@ -31,19 +31,14 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
             return Ok(Outcome::Updated);
         }
         Work::Disarm => {
-            return disarm(&mut client, AlarmType::Nospace)
-                .await
-                .map_err(&failed);
+            return disarm(&mut client, AlarmType::Nospace).await.map_err(&failed);
         }
         Work::DisarmCorrupt => {
-            return disarm(&mut client, AlarmType::Corrupt)
-                .await
-                .map_err(&failed);
+            return disarm(&mut client, AlarmType::Corrupt).await.map_err(&failed);
         }
-        Work::Downgrade => (
-            DowngradeOptions::Enable(request.version.clone()),
-            "downgrade job in progress",
-        ),
+        Work::Downgrade => {
+            (DowngradeOptions::Enable(request.version.clone()), "downgrade job in progress")
+        }
         Work::CancelDowngrade => (DowngradeOptions::Cancel, "no inflight downgrade"),
     };
     match maintenance.downgrade(downgrade).await.map_err(&failed) {
@@ -60,39 +55,20 @@ pub(crate) async fn compact(
 ) -> Result<CompactResponse, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let status = client.status().await.map_err(&failed)?;
-    let revision = status
-        .header()
-        .map(etcd_client::ResponseHeader::revision)
-        .ok_or_else(|| {
-            Failed::new(
-                Kind::Etcd,
-                "compaction",
-                "etcd returned a status without a revision",
-            )
-        })?;
+    let revision = status.header().map(etcd_client::ResponseHeader::revision).ok_or_else(|| {
+        Failed::new(Kind::Etcd, "compaction", "etcd returned a status without a revision")
+    })?;
     // A defragmentation frees only what has been physically removed before it starts.
     let options = CompactionOptions::new().with_physical();
-    let outcome = match client
-        .compact(revision, Some(options))
-        .await
-        .map_err(&failed)
-    {
+    let outcome = match client.compact(revision, Some(options)).await.map_err(&failed) {
         Ok(_) => Outcome::Updated,
         // `ErrGRPCCompacted` in `api/v3rpc/rpctypes/error.go`.
-        Err(failed)
-            if failed
-                .0
-                .message
-                .contains("required revision has been compacted") =>
-        {
+        Err(failed) if failed.0.message.contains("required revision has been compacted") => {
             Outcome::NotNeeded
         }
         Err(failed) => return Err(failed),
     };
-    Ok(CompactResponse {
-        outcome: outcome.into(),
-        revision,
-    })
+    Ok(CompactResponse { outcome: outcome.into(), revision })
 }
 
 /// Clears all alarms of one kind.
@@ -108,9 +84,7 @@ async fn disarm(
         }
         let mut options = AlarmOptions::new();
         options.with_member(alarm.member_id());
-        client
-            .alarm(AlarmAction::Deactivate, kind, Some(options))
-            .await?;
+        client.alarm(AlarmAction::Deactivate, kind, Some(options)).await?;
         outcome = Outcome::Updated;
     }
     Ok(outcome)

@@ -1,5 +1,5 @@
-//! Membership changes, sent to the member that the request names. Members are matched by ID or exact peer URLs,
-//! never by name.
+//! Membership changes, sent to the member that the request names. Members are matched by ID or
+//! exact peer URLs, never by name.
 
 use etcd_client::{Member, MemberAddOptions};
 use tokio::time::timeout;
@@ -22,19 +22,11 @@ use crate::{
 pub(crate) async fn connect<'a>(
     root: &Root,
     query: Option<&'a EtcdQuery>,
-) -> Result<
-    (
-        etcd_client::Client,
-        impl Fn(etcd_client::Error) -> Failed + use<'a>,
-    ),
-    Failed,
-> {
+) -> Result<(etcd_client::Client, impl Fn(etcd_client::Error) -> Failed + use<'a>), Failed> {
     let query = query
         .ok_or_else(|| Failed::invalid("etcd", "the request does not specify an etcd endpoint"))?;
     let client = client::connect(root, query).await?;
-    Ok((client, |error: etcd_client::Error| {
-        etcd_failed(query, &error)
-    }))
+    Ok((client, |error: etcd_client::Error| etcd_failed(query, &error)))
 }
 
 /// Adds a learner. If a member with the same peer URLs exists, returns that member.
@@ -43,35 +35,21 @@ pub(crate) async fn add_learner(
     request: &AddLearnerRequest,
 ) -> Result<AddLearnerResponse, Failed> {
     if request.peer_urls.is_empty() {
-        return Err(Failed::invalid(
-            "peer_urls",
-            "the request has no peer URLs for the learner",
-        ));
+        return Err(Failed::invalid("peer_urls", "the request has no peer URLs for the learner"));
     }
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let list = client.member_list().await.map_err(&failed)?;
-    let existing = list
-        .members()
-        .iter()
-        .find(|member| same_urls(member.peer_urls(), &request.peer_urls));
+    let existing =
+        list.members().iter().find(|member| same_urls(member.peer_urls(), &request.peer_urls));
     if let Some(member) = existing {
         let members = list.members().iter().map(etcd_member).collect();
-        return Ok(AddLearnerResponse {
-            member_id: member.id(),
-            members,
-        });
+        return Ok(AddLearnerResponse { member_id: member.id(), members });
     }
     let options = MemberAddOptions::new().with_is_learner();
-    let added = client
-        .member_add(request.peer_urls.clone(), Some(options))
-        .await
-        .map_err(&failed)?;
+    let added =
+        client.member_add(request.peer_urls.clone(), Some(options)).await.map_err(&failed)?;
     let member_id = added.member().map(Member::id).ok_or_else(|| {
-        Failed::new(
-            Kind::Etcd,
-            "member add",
-            "etcd added the member but did not return its ID",
-        )
+        Failed::new(Kind::Etcd, "member add", "etcd added the member but did not return its ID")
     })?;
     Ok(AddLearnerResponse {
         member_id,
@@ -101,26 +79,19 @@ pub(crate) async fn promote(root: &Root, request: &MemberRequest) -> Result<Outc
     if is_voter {
         return Ok(Outcome::NotNeeded);
     }
-    // A follower forwards a promotion without the identity of the client's certificate, so it times out if authentication
-    // is enabled. The leader may be a departing member, or have changed since the provider observed it.
+    // A follower forwards a promotion without the identity of the client's certificate, so it times
+    // out if authentication is enabled. The leader may be a departing member, or have changed since
+    // the provider observed it.
     let local = request.etcd.clone().unwrap_or_default();
-    let connection = Box::pin(connect_to_other_leader(
-        root,
-        &local,
-        &mut client,
-        list.members(),
-    ));
+    let connection = Box::pin(connect_to_other_leader(root, &local, &mut client, list.members()));
     let leader = timeout(SLOW_TIMEOUT, connection).await.ok().flatten();
     let (mut client, query) = leader.unwrap_or((client, local));
-    client
-        .member_promote(request.member_id)
-        .await
-        .map_err(|error| etcd_failed(&query, &error))?;
+    client.member_promote(request.member_id).await.map_err(|error| etcd_failed(&query, &error))?;
     Ok(Outcome::Updated)
 }
 
-/// Connects to the leader with the credentials of `local`. `None` if the member behind `client` is the leader, or the leader
-/// does not respond at its first client URL.
+/// Connects to the leader with the credentials of `local`. `None` if the member behind `client` is
+/// the leader, or the leader does not respond at its first client URL.
 async fn connect_to_other_leader(
     root: &Root,
     local: &EtcdQuery,
@@ -131,9 +102,7 @@ async fn connect_to_other_leader(
     if status.header()?.member_id() == status.leader() {
         return None;
     }
-    let leader = members
-        .iter()
-        .find(|member| member.id() == status.leader())?;
+    let leader = members.iter().find(|member| member.id() == status.leader())?;
     let query = EtcdQuery {
         endpoint: leader.client_urls().first()?.clone(),
         configuration_path: String::new(),
@@ -148,11 +117,7 @@ async fn connect_to_other_leader(
 /// Removes a member. Does nothing if it is already removed.
 pub(crate) async fn remove_member(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
-    match client
-        .member_remove(request.member_id)
-        .await
-        .map_err(&failed)
-    {
+    match client.member_remove(request.member_id).await.map_err(&failed) {
         Ok(_) => Ok(Outcome::Updated),
         // Rely on etcd's response, because the local member list may be stale.
         Err(failed) if failed.0.message.contains("member not found") => Ok(Outcome::NotNeeded),
@@ -166,10 +131,7 @@ pub(crate) async fn move_leader(root: &Root, request: &MemberRequest) -> Result<
     if client.status().await.map_err(&failed)?.leader() == request.member_id {
         return Ok(Outcome::NotNeeded);
     }
-    client
-        .move_leader(request.member_id)
-        .await
-        .map_err(&failed)?;
+    client.move_leader(request.member_id).await.map_err(&failed)?;
     Ok(Outcome::Updated)
 }
 
@@ -188,27 +150,16 @@ pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Resul
     if same_urls(member.peer_urls(), &request.peer_urls) {
         return Ok(Outcome::NotNeeded);
     }
-    client
-        .member_update(request.member_id, request.peer_urls.clone())
-        .await
-        .map_err(&failed)?;
+    client.member_update(request.member_id, request.peer_urls.clone()).await.map_err(&failed)?;
     Ok(Outcome::Updated)
 }
 
 /// Moves one of the owner's data directories aside. Its unit must be stopped. Returns the new path,
 /// or an empty string if there was nothing to move.
 pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Result<String, Failed> {
-    let SetDataAsideRequest {
-        owner,
-        path,
-        unit,
-        now_ms,
-    } = request;
+    let SetDataAsideRequest { owner, path, unit, now_ms } = request;
     let ledger = Ledger::load(root)?;
-    let item = ledger
-        .owners
-        .get(owner)
-        .and_then(|entry| entry.items.get(path));
+    let item = ledger.owners.get(owner).and_then(|entry| entry.items.get(path));
     let Some(item) = item.filter(|item| item.kind == ItemKind::Data) else {
         return Err(Failed::new(
             Kind::Unmanaged,
@@ -235,14 +186,8 @@ mod tests {
     fn peer_urls_match_exactly_in_any_order() {
         let urls = |list: &[&str]| list.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>();
         let both = urls(&["https://10.0.0.1:2380", "https://[fd00::1]:2380"]);
-        assert!(same_urls(
-            &both,
-            &urls(&["https://[fd00::1]:2380", "https://10.0.0.1:2380"])
-        ));
+        assert!(same_urls(&both, &urls(&["https://[fd00::1]:2380", "https://10.0.0.1:2380"])));
         assert!(!same_urls(&both, &urls(&["https://10.0.0.1:2380"])));
-        assert!(!same_urls(
-            &urls(&["https://10.0.0.1:2380"]),
-            &urls(&["https://10.0.0.10:2380"])
-        ));
+        assert!(!same_urls(&urls(&["https://10.0.0.1:2380"]), &urls(&["https://10.0.0.10:2380"])));
     }
 }

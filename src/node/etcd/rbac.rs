@@ -37,10 +37,7 @@ pub(crate) async fn read(
     let users = client.user_list().await.map_err(failed)?;
     for name in users.users() {
         let user = client.user_get(name).await.map_err(failed)?;
-        response.users.push(EtcdUser {
-            name: name.clone(),
-            roles: user.roles().to_vec(),
-        });
+        response.users.push(EtcdUser { name: name.clone(), roles: user.roles().to_vec() });
     }
     let roles = client.role_list().await.map_err(failed)?;
     for name in roles.roles() {
@@ -72,18 +69,19 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
     }
     let result = match request.action() {
         // etcd refuses to delete root now.
-        Action::Enable if connection.has_authentication().await? => client
-            .user_change_password(ROOT_USER, random_password()?)
-            .await
-            .map(drop),
+        Action::Enable if connection.has_authentication().await? => {
+            client.user_change_password(ROOT_USER, random_password()?).await.map(drop)
+        }
         Action::Enable => {
             check_root(root, &query)?;
             enable(client).await
         }
         Action::Disable if has_token_key(root, &query) => {
-            let message = "members may admit clients without a certificate, so anyone could then read and write all keys";
+            let message = "members may admit clients without a certificate, so anyone could then \
+                           read and write all keys";
             return Err(Failed::invalid("enabled", message).hint(
-                "First apply the etcd_cluster without password_only_clients, while all of its hosts are reachable.",
+                "First apply the etcd_cluster without password_only_clients, while all of its \
+                 hosts are reachable.",
             ));
         }
         Action::Disable => client.auth_disable().await.map(drop),
@@ -95,11 +93,11 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
         Action::DeleteUser => except(NOT_FOUND, client.user_delete(user).await),
         Action::GrantRole => client.user_grant_role(user, role).await.map(drop),
         Action::RevokeRole => except(NOT_GRANTED, client.user_revoke_role(user, role).await),
-        // etcd cannot remove a password, and recreating the user would interrupt its certificate clients.
-        Action::SetPassword if request.password.is_empty() => client
-            .user_change_password(user, random_password()?)
-            .await
-            .map(drop),
+        // etcd cannot remove a password, and recreating the user would interrupt its certificate
+        // clients.
+        Action::SetPassword if request.password.is_empty() => {
+            client.user_change_password(user, random_password()?).await.map(drop)
+        }
         Action::SetPassword => {
             let can_log_in = connection.has_authentication().await?;
             set_password(client, user, &request.password, can_log_in).await
@@ -114,10 +112,7 @@ fn check_root(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
         return Ok(());
     }
     let path = &query.certificate_path;
-    Err(Failed::invalid(
-        path,
-        format!("{path} does not have the common name root"),
-    ))
+    Err(Failed::invalid(path, format!("{path} does not have the common name root")))
 }
 
 /// Treats the error that contains `part` as success.
@@ -132,7 +127,8 @@ fn message_contains(error: &Error, part: &str) -> bool {
     matches!(error, Error::GRpcStatus(status) if status.message().contains(part))
 }
 
-/// Recreates the user root first. While authentication was disabled, any client could give it a password.
+/// Recreates the user root first. While authentication was disabled, any client could give it a
+/// password.
 async fn enable(client: &mut Client) -> Result<(), Error> {
     except(NOT_FOUND, client.user_delete(ROOT_USER).await)?;
     add_user(client, ROOT_USER, "").await?;
@@ -142,14 +138,13 @@ async fn enable(client: &mut Client) -> Result<(), Error> {
 }
 
 async fn add_user(client: &mut Client, user: &str, password: &str) -> Result<(), Error> {
-    let options = password
-        .is_empty()
-        .then(|| UserAddOptions::new().with_no_pwd());
+    let options = password.is_empty().then(|| UserAddOptions::new().with_no_pwd());
     client.user_add(user, password, options).await.map(drop)
 }
 
-/// etcd silently ignores a new password for a user that was created without one, and reveals this only at a login. Such
-/// a user is recreated. So is any user while authentication is disabled, which no client notices.
+/// etcd silently ignores a new password for a user that was created without one, and reveals this
+/// only at a login. Such a user is recreated. So is any user while authentication is disabled,
+/// which no client notices.
 async fn set_password(
     client: &mut Client,
     user: &str,
@@ -159,10 +154,7 @@ async fn set_password(
     if can_log_in {
         client.user_change_password(user, password).await?;
         let mut auth = client.auth_client();
-        match auth
-            .authenticate(user.to_owned(), password.to_owned())
-            .await
-        {
+        match auth.authenticate(user.to_owned(), password.to_owned()).await {
             Err(error) if message_contains(&error, NO_PASSWORD_USER) => {}
             result => return result.map(drop),
         }
@@ -193,8 +185,8 @@ async fn permissions(client: &mut Client, role: &str) -> Result<Vec<EtcdPermissi
     Ok(permissions.iter().map(convert).collect())
 }
 
-/// Makes `permission` the role's only one for its range. etcd updates a permission in place only if it is the first with
-/// its key (`RoleGrantPermission`), and otherwise adds a second one.
+/// Makes `permission` the role's only one for its range. etcd updates a permission in place only if
+/// it is the first with its key (`RoleGrantPermission`), and otherwise adds a second one.
 async fn grant(client: &mut Client, role: &str, permission: &EtcdPermission) -> Result<(), Error> {
     let access = match permission.access() {
         Access::Read => PermissionType::Read,

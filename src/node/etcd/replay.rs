@@ -26,28 +26,30 @@ pub(crate) fn replay(
 ) -> Result<ReplayDeltasResponse, Failed> {
     let staged = header.staged.unwrap_or_default();
     let place = root.checked_path(&staged.path)?;
-    if !matches!(
-        Ledger::load(root)?.ownership(&staged.path, &staged.owner),
-        Ownership::Own
-    ) {
+    if !matches!(Ledger::load(root)?.ownership(&staged.path, &staged.owner), Ownership::Own) {
         return Err(Failed::unmanaged(&staged.path));
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
     let deltas = BufReader::new(Pieces::new(chunks));
     let tracker = Tracker::new(&staged.path, header.revision.unsigned_abs());
     let report = |revision: i64| tracker.set(revision.unsigned_abs());
-    let replayed = database::recover(&place, deltas, header.revision, report).map_err(|error| match error {
-        ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
-        other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
-            .hint("Choose an earlier time or revision, or set restore.from to a snapshot without a target."),
-    });
+    let replayed =
+        database::recover(&place, deltas, header.revision, report).map_err(|error| match error {
+            ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
+            other => Failed::new(
+                Kind::ChecksumMismatch,
+                &staged.path,
+                format!("the deltas cannot be applied: {other}"),
+            )
+            .hint(
+                "Choose an earlier time or revision, or set restore.from to a snapshot without a \
+                 target.",
+            ),
+        });
     let checked = replayed.and_then(|replayed| {
         check_space(root, &staged, replayed.size)?;
         storage_version(&staged.binary, ids, &place)?;
-        Ok(ReplayDeltasResponse {
-            size: replayed.size,
-            sha256: replayed.sha256,
-        })
+        Ok(ReplayDeltasResponse { size: replayed.size, sha256: replayed.sha256 })
     });
     if checked.is_err() {
         let _ = fs::remove_file(&place);

@@ -32,9 +32,10 @@ pub(super) const TIMEOUT: Duration = Duration::from_hours(1);
 const WAL_BYTES: u64 = 64 << 20;
 
 /// The hint for files that are often mistaken for snapshots.
-const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of member/snap/db has no checksum; append one \
- with `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, choose another \
- backup.";
+const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of \
+                                   member/snap/db has no checksum; append one with `{ cat db; \
+                                   openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, \
+                                   choose another backup.";
 
 /// Whether a received snapshot must survive a power cut.
 #[derive(Clone, Copy)]
@@ -129,12 +130,7 @@ pub(super) fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Resul
     if etcdutl.is_empty() {
         return Ok(String::new());
     }
-    let words = [
-        "snapshot",
-        "status",
-        "--write-out=json",
-        &snapshot.to_string_lossy(),
-    ];
+    let words = ["snapshot", "status", "--write-out=json", &snapshot.to_string_lossy()];
     let status = command::run_as(ids, etcdutl, &words, TIMEOUT).map_err(|failed| {
         failed.hint("If etcdutl reports that the database is corrupt, choose another backup.")
     })?;
@@ -210,9 +206,7 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
         damaged(format!("the snapshot is corrupt: {why}")).hint(NOT_A_SNAPSHOT_HINT)
     })?;
     if !header.sha256.is_empty() && header.sha256 != content.sha256 {
-        return Err(damaged(
-            "the snapshot's checksum does not match its manifest".to_owned(),
-        ));
+        return Err(damaged("the snapshot's checksum does not match its manifest".to_owned()));
     }
     check_space(root, header, content.size)
 }
@@ -220,10 +214,7 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
 /// Checks the space while the members are still running. etcdutl writes a copy of the database and
 /// one WAL segment.
 pub(super) fn check_space(root: &Root, header: &StageHeader, size: u64) -> Result<(), Failed> {
-    let (needed, free) = (
-        size + WAL_BYTES,
-        disk_space::free_bytes(&root.at(&header.data_path)),
-    );
+    let (needed, free) = (size + WAL_BYTES, disk_space::free_bytes(&root.at(&header.data_path)));
     if free < needed {
         let (needed, free) = (needed >> 20, free >> 20);
         let message = format!(

@@ -1,7 +1,7 @@
 //! Restores a member's data directory from a snapshot.
 //!
-//! The member's user owns the data directory and could plant symbolic links in it, so all work on paths inside it is done
-//! by commands that run as that user.
+//! The member's user owns the data directory and could plant symbolic links in it, so all work on
+//! paths inside it is done by commands that run as that user.
 
 use std::path::Path;
 
@@ -24,19 +24,15 @@ pub(crate) fn restore(
     root: &Root,
     request: &RestoreDataRequest,
 ) -> Result<RestoreDataResponse, Failed> {
-    let response = |outcome: Outcome| RestoreDataResponse {
-        outcome: outcome.into(),
-    };
+    let response = |outcome: Outcome| RestoreDataResponse { outcome: outcome.into() };
     let ledger = Ledger::load(root)?;
     let owner = ledger.owners.get(&request.owner);
     let is_data = owner
         .and_then(|owner| owner.items.get(&request.path))
         .is_some_and(|item| item.kind == ItemKind::Data);
     if !is_data {
-        let message = format!(
-            "{} is not a managed data directory of {}",
-            request.path, request.owner
-        );
+        let message =
+            format!("{} is not a managed data directory of {}", request.path, request.owner);
         return Err(Failed::new(Kind::Unmanaged, &request.path, message));
     }
     let directory = root.checked_path(&request.path)?;
@@ -48,10 +44,7 @@ pub(crate) fn restore(
     if unit::is_up(&fact) {
         return Err(Failed::invalid(
             &request.unit,
-            format!(
-                "{} must be stopped, but is {}",
-                request.unit, fact.active_state
-            ),
+            format!("{} must be stopped, but is {}", request.unit, fact.active_state),
         ));
     }
     if directory.join("member").exists() {
@@ -104,12 +97,7 @@ impl<'a> NewData<'a> {
     }
 
     fn build(&self) -> Result<(), Failed> {
-        let Self {
-            request,
-            unfinished,
-            wal,
-            ..
-        } = self;
+        let Self { request, unfinished, wal, .. } = self;
         self.clear()?;
         let [bump, compact] = revision_flags(request.revision_bump);
         let restored = self.as_user(&[
@@ -144,17 +132,10 @@ impl<'a> NewData<'a> {
 
     /// Retrieves the data that was built before the stop, and then moved aside with the old data.
     fn retrieve(&self, root: &Root) -> Result<(), Failed> {
-        for (kept, path) in self
-            .request
-            .prepared_in
-            .iter()
-            .zip([&self.unfinished, &self.wal])
-        {
+        for (kept, path) in self.request.prepared_in.iter().zip([&self.unfinished, &self.wal]) {
             let (parent, name) = path.rsplit_once('/').unwrap_or_default();
-            let (kept, parent) = (
-                Tree::open(&root.checked_path(kept)?)?,
-                Tree::open(Path::new(parent))?,
-            );
+            let (kept, parent) =
+                (Tree::open(&root.checked_path(kept)?)?, Tree::open(Path::new(parent))?);
             kept.private(name)?.give_to(self.ids)?;
             let moved = kept.move_entry(name.as_ref(), &parent, name.as_ref());
             moved.map_err(|error| {
@@ -165,13 +146,7 @@ impl<'a> NewData<'a> {
     }
 
     fn install(&self) -> Result<(), Failed> {
-        let Self {
-            request,
-            directory,
-            unfinished,
-            wal,
-            ..
-        } = self;
+        let Self { request, directory, unfinished, wal, .. } = self;
         if !request.wal_path.is_empty() {
             // A WAL without a database is left over from an interrupted restore.
             self.as_user(&["rm", "-rf", "--", &request.wal_path])?;

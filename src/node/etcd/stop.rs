@@ -18,19 +18,15 @@ use crate::{
 /// The member keeps serving meanwhile.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Stops the member with this configuration file. Whenever that is not known to be safe, systemd stops it afterwards.
+/// Stops the member with this configuration file. Whenever that is not known to be safe, systemd
+/// stops it afterwards.
 pub async fn run(configuration: &str) -> Result<String, String> {
     // systemd also runs this command after the member has exited by itself.
-    let Some(pid) = std::env::var("MAINPID")
-        .ok()
-        .and_then(|pid| pid.parse().ok())
-    else {
+    let Some(pid) = std::env::var("MAINPID").ok().and_then(|pid| pid.parse().ok()) else {
         return Ok(String::new());
     };
     if timeout(HANDOVER_TIMEOUT, hand_over(&Root::host(), configuration)).await == Ok(Some(())) {
-        spawn_blocking(move || end_member(pid))
-            .await
-            .map_err(|error| error.to_string())?;
+        spawn_blocking(move || end_member(pid)).await.map_err(|error| error.to_string())?;
     }
     Ok(String::new())
 }
@@ -47,23 +43,16 @@ async fn hand_over(root: &Root, configuration: &str) -> Option<()> {
         return Some(());
     }
     let list = client.member_list().await.ok()?;
-    let voters = list
-        .members()
-        .iter()
-        .filter(|member| member.id() != leader && !member.is_learner());
+    let voters =
+        list.members().iter().filter(|member| member.id() != leader && !member.is_learner());
     let candidates = voters.map(|member| {
         let query = EtcdQuery {
             endpoint: member.client_urls().first().cloned().unwrap_or_default(),
             ..own.clone()
         };
         Box::pin(async move {
-            let status = connect(root, Some(&query))
-                .await
-                .map_err(drop)?
-                .0
-                .status()
-                .await
-                .map_err(drop)?;
+            let status =
+                connect(root, Some(&query)).await.map_err(drop)?.0.status().await.map_err(drop)?;
             (status.leader() == leader && status.raft_index() >= index)
                 .then_some(member.id())
                 .ok_or(())

@@ -21,22 +21,12 @@ pub(crate) fn find(
     request: &FindV2ContentRequest,
 ) -> Result<FindV2ContentResponse, Failed> {
     let ids = account::ids(root, &request.user, &request.group)?;
-    let words = [
-        "check",
-        "v2store",
-        "--data-dir",
-        &request.data_path,
-        "--wal-dir",
-        &request.wal_path,
-    ];
+    let words =
+        ["check", "v2store", "--data-dir", &request.data_path, "--wal-dir", &request.wal_path];
     let Err(failed) = command::run_as(ids, &request.binary, &words, TIMEOUT) else {
         return Ok(FindV2ContentResponse::default());
     };
-    let found = failed
-        .0
-        .output
-        .iter()
-        .find_map(|line| line.get(line.find(FINDING_PREFIX)?..));
+    let found = failed.0.output.iter().find_map(|line| line.get(line.find(FINDING_PREFIX)?..));
     let found = found.map(str::to_owned).ok_or(failed)?;
     Ok(FindV2ContentResponse { found })
 }

@@ -25,11 +25,8 @@ const TEMPORARY_SUFFIX: &str = ".etcd-node-new";
 /// the rename, so no other user can ever read a key.
 pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<(), Failed> {
     replace(path, |temporary| {
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(temporary)?;
+        let mut file =
+            OpenOptions::new().write(true).create_new(true).mode(0o600).open(temporary)?;
         file.write_all(content)?;
         copy_label(path, &file);
         fchown(&file, Some(ids.uid), Some(ids.gid))?;
@@ -39,8 +36,9 @@ pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<
     .map_err(|error| Failed::io("writing", path, &error))
 }
 
-/// Gives `file` the `SELinux` label of the file that it replaces, because the policy labels a timer's new files differently.
-/// If the policy refuses, the file keeps the label that it was given.
+/// Gives `file` the `SELinux` label of the file that it replaces, because the policy labels a
+/// timer's new files differently. If the policy refuses, the file keeps the label that it was
+/// given.
 fn copy_label(replaced: &Path, file: &File) {
     const ATTRIBUTE: &str = "security.selinux";
     let mut label = [0_u8; 256];
@@ -61,10 +59,7 @@ fn replace(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Res
     let (directory, name) = split(path)?;
     sweep(path);
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
-    let temporary = directory.join(format!(
-        ".{name}.{}.{count}{TEMPORARY_SUFFIX}",
-        process::id()
-    ));
+    let temporary = directory.join(format!(".{name}.{}.{count}{TEMPORARY_SUFFIX}", process::id()));
     let result = create(&temporary)
         .and_then(|()| fs::rename(&temporary, path))
         .and_then(|()| sync_directory(directory));
@@ -99,10 +94,7 @@ pub(crate) fn sweep(path: &Path) {
 
 /// If `found` is a temporary file for `name`, returns the PID of its writer.
 pub(crate) fn writer(found: &OsStr, name: &OsStr) -> Option<u32> {
-    let rest = found
-        .to_str()?
-        .strip_prefix('.')?
-        .strip_prefix(name.to_str()?)?;
+    let rest = found.to_str()?.strip_prefix('.')?.strip_prefix(name.to_str()?)?;
     let middle = rest.strip_prefix('.')?.strip_suffix(TEMPORARY_SUFFIX)?;
     middle.split('.').next()?.parse().ok()
 }
@@ -155,9 +147,7 @@ pub(crate) fn protect_file(path: &Path, ids: Ids, mode: u32) -> Result<(), Faile
 }
 
 fn open_without_links(path: &Path, more: OFlags) -> io::Result<File> {
-    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK | more)
-        .bits()
-        .cast_signed();
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK | more).bits().cast_signed();
     OpenOptions::new().read(true).custom_flags(flags).open(path)
 }
 
@@ -184,10 +174,7 @@ mod tests {
         write(&path, b"two", own(), 0o400).expect("a read-only file is replaced");
         assert_eq!(fs::read(&path).expect("a file"), b"two");
         assert_eq!(fs::metadata(&path).expect("a file").mode() & 0o7777, 0o400);
-        assert_eq!(
-            fs::read_dir(directory.path()).expect("a directory").count(),
-            1
-        );
+        assert_eq!(fs::read_dir(directory.path()).expect("a directory").count(), 1);
     }
 
     #[test]
@@ -197,22 +184,15 @@ mod tests {
         fs::create_dir(&path).expect("a directory in the way");
         assert!(write(&path, b"x", own(), 0o600).is_err());
         assert!(path.is_dir());
-        assert_eq!(
-            fs::read_dir(directory.path()).expect("a directory").count(),
-            1
-        );
+        assert_eq!(fs::read_dir(directory.path()).expect("a directory").count(), 1);
     }
 
     #[test]
     fn removes_only_the_temporary_files_of_dead_processes() {
         let directory = tempfile::tempdir().expect("a directory");
         // This PID is above the kernel's limit of 2^22, so it cannot exist.
-        let dead = directory
-            .path()
-            .join(format!(".conf.4194305.0{TEMPORARY_SUFFIX}"));
-        let living = directory
-            .path()
-            .join(format!(".conf.{}.9{TEMPORARY_SUFFIX}", process::id()));
+        let dead = directory.path().join(format!(".conf.4194305.0{TEMPORARY_SUFFIX}"));
+        let living = directory.path().join(format!(".conf.{}.9{TEMPORARY_SUFFIX}", process::id()));
         let other = directory.path().join(".conf.swp");
         for path in [&dead, &living, &other] {
             fs::write(path, "").expect("a file");
@@ -224,16 +204,10 @@ mod tests {
     #[test]
     fn never_changes_the_mode_of_a_link_target() {
         let directory = tempfile::tempdir().expect("a directory");
-        let (target, name) = (
-            directory.path().join("target"),
-            directory.path().join("data"),
-        );
+        let (target, name) = (directory.path().join("target"), directory.path().join("data"));
         fs::create_dir(&target).expect("a directory");
         symlink(&target, &name).expect("a link");
         assert!(protect_directory(&name, own(), 0o700).is_err());
-        assert_ne!(
-            fs::metadata(&target).expect("untouched").mode() & 0o7777,
-            0o700
-        );
+        assert_ne!(fs::metadata(&target).expect("untouched").mode() & 0o7777, 0o700);
     }
 }

@@ -74,10 +74,7 @@ mod tests {
         assert_eq!(why("pipe"), "it is not a regular file");
         let endless = File::create(path("endless")).expect("a file");
         endless.set_len(1 << 40).expect("a sparse file");
-        assert_eq!(
-            why("endless"),
-            "its size of 1099511627776 bytes exceeds the limit of 1 MiB"
-        );
+        assert_eq!(why("endless"), "its size of 1099511627776 bytes exceeds the limit of 1 MiB");
         assert_eq!(
             read(&path("none")).err().map(|error| error.kind()),
             Some(io::ErrorKind::NotFound)

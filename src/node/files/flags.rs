@@ -1,4 +1,5 @@
-//! Flags that only Linux has. The helper runs nowhere else, but the simulation links this crate on every system.
+//! Flags that only Linux has. The helper runs nowhere else, but the simulation links this crate on
+//! every system.
 
 use rustix::fs::{AtFlags, OFlags, StatVfsMountFlags};
 

@@ -10,9 +10,6 @@ pub(crate) struct Ids {
 
 impl Ids {
     pub(crate) fn of(found: &Metadata) -> Self {
-        Self {
-            uid: found.uid(),
-            gid: found.gid(),
-        }
+        Self { uid: found.uid(), gid: found.gid() }
     }
 }

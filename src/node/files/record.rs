@@ -9,10 +9,7 @@ use crate::{failure::Failed, proto::failure::Kind};
 
 /// The IDs that own the helper's files: root on a host, and the current user in a test.
 pub(crate) fn root_ids() -> Ids {
-    Ids {
-        uid: rustix::process::geteuid().as_raw(),
-        gid: rustix::process::getegid().as_raw(),
-    }
+    Ids { uid: rustix::process::geteuid().as_raw(), gid: rustix::process::getegid().as_raw() }
 }
 
 /// The fields that all of these files have.
@@ -38,18 +35,11 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Optio
     };
     let header: Header = serde_json::from_slice(&text).map_err(broken)?;
     if header.format > known {
-        let by = if header.written_by.is_empty() {
-            "a newer version"
-        } else {
-            &header.written_by
-        };
+        let by = if header.written_by.is_empty() { "a newer version" } else { &header.written_by };
         return Err(Failed::new(
             Kind::NewerFormat,
             &shown,
-            format!(
-                "{shown} has the unsupported format {} and was written by {by}",
-                header.format
-            ),
+            format!("{shown} has the unsupported format {} and was written by {by}", header.format),
         )
         .hint(format!("Upgrade the provider to {by} or later."))
         .output(&header.written_by));
@@ -73,13 +63,8 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The output of `etcd-node --version`. Other helper versions parse the second word, and the
 /// provider's build script searches the binary for the source digest.
-pub const VERSION_LINE: &str = concat!(
-    "etcd-node ",
-    env!("CARGO_PKG_VERSION"),
-    " (",
-    env!("ETCD_NODE_SOURCES"),
-    ")\n"
-);
+pub const VERSION_LINE: &str =
+    concat!("etcd-node ", env!("CARGO_PKG_VERSION"), " (", env!("ETCD_NODE_SOURCES"), ")\n");
 
 #[cfg(test)]
 mod tests {
@@ -98,19 +83,13 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("sub/sample.json");
         assert_eq!(read::<Sample>(&path, 1).expect("absent"), None);
-        let sample = Sample {
-            format: 2,
-            written_by: "9.1.0".to_owned(),
-        };
+        let sample = Sample { format: 2, written_by: "9.1.0".to_owned() };
         write(&path, &sample).expect("written");
         let failed = read::<Sample>(&path, 1).expect_err("newer");
         assert_eq!(failed.0.kind(), Kind::NewerFormat);
         assert_eq!(failed.0.output, ["9.1.0"]);
         assert_eq!(read(&path, 2).expect("known"), Some(sample));
         fs::write(&path, "{\"format\": 1").expect("a broken file");
-        assert_eq!(
-            read::<Sample>(&path, 2).expect_err("broken").0.kind(),
-            Kind::BrokenFile
-        );
+        assert_eq!(read::<Sample>(&path, 2).expect_err("broken").0.kind(), Kind::BrokenFile);
     }
 }

@@ -24,8 +24,8 @@ impl Root {
         self.0.join(path.trim_start_matches('/'))
     }
 
-    /// The text of a system file such as `/etc/passwd`. The system reads these as bytes, so a name or a comment that is
-    /// not UTF-8 must not hide the other lines.
+    /// The text of a system file such as `/etc/passwd`. The system reads these as bytes, so a name
+    /// or a comment that is not UTF-8 must not hide the other lines.
     pub(crate) fn read_text(&self, path: &str) -> std::io::Result<String> {
         input::read(self.at(path), input::TEXT_FILE_BYTES)
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
@@ -41,12 +41,7 @@ impl Root {
                 .components()
                 .skip(1)
                 .all(|part| matches!(part, Component::Normal(_)))
-            && Path::new(path)
-                .components()
-                .collect::<PathBuf>()
-                .as_os_str()
-                .len()
-                == path.len();
+            && Path::new(path).components().collect::<PathBuf>().as_os_str().len() == path.len();
         if is_normalized {
             Ok(self.at(path))
         } else {
@@ -79,16 +74,7 @@ mod tests {
             root.checked_path("/etc/etcd/a").expect("a plain path"),
             Path::new("/tmp/x/etc/etcd/a")
         );
-        for path in [
-            "",
-            "/",
-            "etc",
-            "/etc/../root",
-            "/etc//a",
-            "/etc/a/",
-            "/etc/./a",
-            "/a\0b",
-        ] {
+        for path in ["", "/", "etc", "/etc/../root", "/etc//a", "/etc/a/", "/etc/./a", "/a\0b"] {
             assert!(root.checked_path(path).is_err(), "{path:?}");
         }
     }

@@ -148,10 +148,7 @@ impl Tree {
     fn at(parent: impl AsFd, name: &OsStr, path: &Path) -> io::Result<Self> {
         let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let directory = openat(parent, name, flags, Mode::empty())?;
-        Ok(Self {
-            directory: directory.into(),
-            path: path.to_owned(),
-        })
+        Ok(Self { directory: directory.into(), path: path.to_owned() })
     }
 
     fn failed(&self, doing: &str, error: impl Into<io::Error>) -> Failed {
@@ -181,9 +178,7 @@ impl Tree {
     /// Like [`Self::is_populated`], but also ignores data that was moved aside.
     pub(crate) fn holds_data(&self) -> bool {
         let names = self.names().unwrap_or_default();
-        names
-            .iter()
-            .any(|name| name != KEPT && name != LOST_AND_FOUND)
+        names.iter().any(|name| name != KEPT && name != LOST_AND_FOUND)
     }
 
     /// Opens an entry. Returns `None` if it no longer exists: a running etcd deletes old WAL files.
@@ -191,11 +186,7 @@ impl Tree {
         let flags = flags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let held = openat(&self.directory, name, flags, Mode::empty()).ok()?;
         let found = rustix::fs::fstat(&held).ok()?;
-        Some(Entry {
-            held,
-            found,
-            path: self.path.join(name),
-        })
+        Some(Entry { held, found, path: self.path.join(name) })
     }
 
     /// Visits all descendants up to the depth limit, without crossing file systems.
@@ -215,8 +206,8 @@ impl Tree {
                 let message =
                     format!("{path} contains more than {limit} files, or its files keep moving");
                 Failed::new(Kind::Conflict, path, message).hint(
-                    "Stop the member on this host, and check the directory for files that are \
-                     not etcd data.",
+                    "Stop the member on this host, and check the directory for files that are not \
+                     etcd data.",
                 )
             })?;
             visit(entry)
@@ -229,9 +220,7 @@ impl Tree {
         visit: &mut impl FnMut(&Entry) -> Result<(), Failed>,
     ) -> Result<(), Failed> {
         let own = self.directory.metadata();
-        let own = own
-            .map_err(|error| self.failed("reading the metadata of", error))?
-            .dev();
+        let own = own.map_err(|error| self.failed("reading the metadata of", error))?.dev();
         for name in self.names()? {
             let Some(entry) = self.entry(&name) else {
                 continue;
@@ -302,9 +291,7 @@ impl Tree {
     /// Fails if the tree contains a mount point, which could not be moved or deleted with it.
     pub(crate) fn check_no_mounts(&self) -> Result<(), Failed> {
         let own = self.directory.metadata();
-        let own = own
-            .map_err(|error| self.failed("reading the metadata of", error))?
-            .dev();
+        let own = own.map_err(|error| self.failed("reading the metadata of", error))?.dev();
         self.walk(&mut |entry| {
             // Compare only directories: on overlayfs, files may report the device of their layer.
             if entry.is_directory() && !entry.is_on(own) {
@@ -415,10 +402,7 @@ impl Tree {
         })?;
         let root = record::root_ids();
         fchown(&tree.directory, Some(root.uid), Some(root.gid))
-            .and_then(|()| {
-                tree.directory
-                    .set_permissions(Permissions::from_mode(0o700))
-            })
+            .and_then(|()| tree.directory.set_permissions(Permissions::from_mode(0o700)))
             .map_err(|error| tree.failed("setting the permissions of", error))?;
         Ok(tree)
     }
@@ -494,10 +478,7 @@ mod tests {
         let tree = Tree::open(&data).expect("a directory");
         assert_eq!(tree.first_misowned_path(), None);
         let own = fs::symlink_metadata(&data).expect("there");
-        let ids = |uid| Ids {
-            uid,
-            gid: own.gid(),
-        };
+        let ids = |uid| Ids { uid, gid: own.gid() };
         assert!(!tree.change_owner(ids(own.uid())).expect("nothing to do"));
         // Only root can chown, and the lab runs this test as root.
         assert!(tree.change_owner(ids(12345)).expect("given"));

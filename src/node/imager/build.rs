@@ -78,10 +78,7 @@ fn attempt(
     events
         .send(file, size_bytes)
         .map_err(|error| Failed::io("sending", &workspace.directory.join(&spec.output), &error))?;
-    Ok(Built {
-        output: spec.output.clone(),
-        size_bytes,
-    })
+    Ok(Built { output: spec.output.clone(), size_bytes })
 }
 
 /// Uninstalls the helper if nothing else on the host needs it.

@@ -121,18 +121,15 @@ pub(super) fn find(root: &Root, requested: &str) -> Result<Engine, Failed> {
     }
     match NAMES.into_iter().find(|name| *name == requested) {
         Some(name) => Engine::detect(root, name),
-        None => Err(Failed::invalid(
-            requested,
-            format!("{requested:?} is neither podman nor docker"),
-        )),
+        None => {
+            Err(Failed::invalid(requested, format!("{requested:?} is neither podman nor docker")))
+        }
     }
 }
 
 /// Picks the most useful error: that of an engine that is installed but broken.
 fn most_useful_error(mut reasons: Vec<Failed>) -> Failed {
-    let installed = reasons
-        .iter()
-        .position(|failed| !failed.0.output.is_empty());
+    let installed = reasons.iter().position(|failed| !failed.0.output.is_empty());
     match installed {
         Some(at) => reasons.swap_remove(at),
         None => Failed::new(
@@ -142,7 +139,7 @@ fn most_useful_error(mut reasons: Vec<Failed>) -> Failed {
         )
         .hint(
             "Install podman (`apt-get install podman` or `dnf install podman`), or choose another \
-         build host.",
+             build host.",
         ),
     }
 }
@@ -155,19 +152,12 @@ impl Engine {
                 name,
                 format!("{name} is not installed"),
             )
-            .hint(format!(
-                "Install {name}, or choose the engine that is installed."
-            )));
+            .hint(format!("Install {name}, or choose the engine that is installed.")));
         };
-        let mut engine = Self {
-            name,
-            version: String::new(),
-            program,
-            has_selinux: root.at(SELINUX).is_file(),
-        };
-        let version_text = engine
-            .query(&["--version"])
-            .map_err(|failed| engine.unusable(&failed))?;
+        let mut engine =
+            Self { name, version: String::new(), program, has_selinux: root.at(SELINUX).is_file() };
+        let version_text =
+            engine.query(&["--version"]).map_err(|failed| engine.unusable(&failed))?;
         let implementation = if version_text.to_lowercase().contains("podman") {
             Implementation::Podman
         } else {
@@ -179,9 +169,7 @@ impl Engine {
             // This contacts the daemon.
             Implementation::Docker => &["version", "--format", "{{.Server.Version}}"],
         };
-        let version = engine
-            .query(words)
-            .map_err(|failed| engine.unusable(&failed))?;
+        let version = engine.query(words).map_err(|failed| engine.unusable(&failed))?;
         version.trim().clone_into(&mut engine.version);
         Ok(engine)
     }
@@ -207,10 +195,7 @@ impl Engine {
                 format!("Start it on the build host: `systemctl enable --now {name}`."),
             )
         } else if failed.0.kind() == Kind::Deadline {
-            (
-                "is not responding",
-                format!("Check why `{name} info` hangs on the build host."),
-            )
+            ("is not responding", format!("Check why `{name} info` hangs on the build host."))
         } else {
             (
                 "is installed, but does not work",
@@ -233,10 +218,8 @@ impl Engine {
     fn query(&self, words: &[&str]) -> Result<String, Failed> {
         let program = self.program.display().to_string();
         let environment = environment();
-        let environment: Vec<_> = environment
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect();
+        let environment: Vec<_> =
+            environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         command::run_with(&program, words, &environment, QUERY_TIMEOUT)
     }
 
@@ -269,10 +252,9 @@ impl Engine {
         };
         match Exit::of(status) {
             Exit::Success => Ok(()),
-            Exit::Killed(signal) => failed(
-                Kind::Killed,
-                format!("pulling {image} was killed by signal {signal}"),
-            ),
+            Exit::Killed(signal) => {
+                failed(Kind::Killed, format!("pulling {image} was killed by signal {signal}"))
+            }
             _ if is_out_of_space(&ran) => failed(
                 Kind::DiskFull,
                 format!("{} ran out of disk space while pulling {image}", self.name),
@@ -280,17 +262,15 @@ impl Engine {
             .map_err(|failed| {
                 failed.hint("Free up space on the file system of the engine's image store.")
             }),
-            _ => failed(
-                Kind::PullFailed,
-                format!("{} cannot pull {image}", self.name),
-            )
-            .map_err(|failed| {
-                failed.hint(format!(
-                    "Check the image reference, that the build host can reach the registry, \
+            _ => failed(Kind::PullFailed, format!("{} cannot pull {image}", self.name)).map_err(
+                |failed| {
+                    failed.hint(format!(
+                        "Check the image reference, that the build host can reach the registry, \
                          and that it is logged in (`{} login`).",
-                    self.name
-                ))
-            }),
+                        self.name
+                    ))
+                },
+            ),
         }
     }
 
@@ -325,16 +305,15 @@ impl Engine {
             )
             .hint(
                 "Signal 9 often comes from the OOM killer; check `dmesg` on the build host. Apply \
-             again to rebuild.",
+                 again to rebuild.",
             ),
-            _ if is_out_of_space(&ran) => failed(
-                Kind::DiskFull,
-                format!("the build with {image} ran out of disk space"),
-            )
-            .hint(format!(
-                "Free up space on the file systems of {BUILDS} and of {}.",
-                self.name
-            )),
+            _ if is_out_of_space(&ran) => {
+                failed(Kind::DiskFull, format!("the build with {image} ran out of disk space"))
+                    .hint(format!(
+                        "Free up space on the file systems of {BUILDS} and of {}.",
+                        self.name
+                    ))
+            }
             _ if mentions(&ran, "error setting selinux xattr") => failed(
                 Kind::BuildFailed,
                 format!("{image} cannot unpack an image whose files have SELinux labels"),
@@ -449,13 +428,10 @@ fn locate(root: &Root, name: &str) -> Option<PathBuf> {
 }
 
 fn environment() -> Vec<(String, String)> {
-    let kept = KEPT_VARIABLES
-        .iter()
-        .filter_map(|name| Some(((*name).to_owned(), env::var(name).ok()?)));
+    let kept =
+        KEPT_VARIABLES.iter().filter_map(|name| Some(((*name).to_owned(), env::var(name).ok()?)));
     // Root's registry credentials are in /root, whatever HOME sudo has set.
-    std::iter::once(("HOME".to_owned(), "/root".to_owned()))
-        .chain(kept)
-        .collect()
+    std::iter::once(("HOME".to_owned(), "/root".to_owned())).chain(kept).collect()
 }
 
 /// Whether the error says that `name`, rather than something else, does not exist.
@@ -465,9 +441,7 @@ fn is_not_found(failed: &Failed, name: &str) -> bool {
         && failed.0.output.iter().any(|line| {
             let line = line.to_lowercase();
             line.contains(&name)
-                && ["no such", "not known", "not found"]
-                    .iter()
-                    .any(|words| line.contains(words))
+                && ["no such", "not known", "not found"].iter().any(|words| line.contains(words))
         })
 }
 
@@ -477,7 +451,5 @@ fn is_out_of_space(ran: &Finished) -> bool {
 
 /// Whether the last lines of output contain `words`, which are in lowercase.
 fn mentions(ran: &Finished, words: &str) -> bool {
-    ran.last
-        .iter()
-        .any(|line| line.to_lowercase().contains(words))
+    ran.last.iter().any(|line| line.to_lowercase().contains(words))
 }

@@ -51,10 +51,7 @@ pub(super) fn gated(host: &TestHost, then: &str) -> PathBuf {
         .expect("a pipe");
     }
     let shown = gate.display();
-    builder(
-        host,
-        &format!("echo ready >&2\nread -r go <'{shown}'\n{then}"),
-    );
+    builder(host, &format!("echo ready >&2\nread -r go <'{shown}'\n{then}"));
     gate
 }
 

@@ -6,14 +6,8 @@
 const MAX_LINE_BYTES: usize = 500;
 
 /// A value is redacted if it follows one of these words and a colon or equals sign.
-const SECRET_WORDS: [&str; 6] = [
-    "password",
-    "passwd",
-    "passphrase",
-    "secret",
-    "token",
-    "authorization",
-];
+const SECRET_WORDS: [&str; 6] =
+    ["password", "passwd", "passphrase", "secret", "token", "authorization"];
 
 /// A value after `key:` is redacted from this length on. Shorter values are numbers or names.
 const MIN_KEY_LENGTH: usize = 24;
@@ -62,10 +56,7 @@ fn printable(text: &str) -> String {
     while let Some(character) = rest.next() {
         if character == '\x1b' {
             if rest.next_if_eq(&'[').is_some() {
-                while rest
-                    .next_if(|next| !('\x40'..='\x7e').contains(next))
-                    .is_some()
-                {}
+                while rest.next_if(|next| !('\x40'..='\x7e').contains(next)).is_some() {}
                 rest.next();
             }
         } else if !character.is_control() {
@@ -94,19 +85,13 @@ fn redact(line: &str) -> String {
         let end = lower.find(word)? + word.len();
         (lower[end..].trim().len() >= MIN_KEY_LENGTH).then_some(end)
     });
-    let cut = ends
-        .chain(schemes)
-        .chain(keys)
-        .filter(|end| !lower[*end..].trim().is_empty())
-        .min();
+    let cut = ends.chain(schemes).chain(keys).filter(|end| !lower[*end..].trim().is_empty()).min();
     if let Some(end) = cut {
         line.truncate(end);
         line.push_str(" …");
     }
     if line.len() > MAX_LINE_BYTES {
-        let end = (0..=MAX_LINE_BYTES)
-            .rev()
-            .find(|at| line.is_char_boundary(*at));
+        let end = (0..=MAX_LINE_BYTES).rev().find(|at| line.is_char_boundary(*at));
         line.truncate(end.unwrap_or(0));
         line.push_str(" …");
     }
@@ -151,12 +136,7 @@ mod tests {
     #[test]
     fn splits_chunks_into_printable_lines() {
         assert_eq!(
-            lines(&[
-                "one\ntw",
-                "o\r\n\n",
-                "\x1b[1;32mthree\x1b[0m\x07",
-                " 4\r50%"
-            ]),
+            lines(&["one\ntw", "o\r\n\n", "\x1b[1;32mthree\x1b[0m\x07", " 4\r50%"]),
             ["one", "two", "three 4", "50%"]
         );
     }

@@ -48,10 +48,7 @@ pub(super) struct Finished {
 
 impl Finished {
     pub(super) fn text(&self) -> String {
-        self.last
-            .iter()
-            .flat_map(|line| [line.as_str(), "\n"])
-            .collect()
+        self.last.iter().flat_map(|line| [line.as_str(), "\n"]).collect()
     }
 }
 
@@ -62,11 +59,7 @@ pub(super) fn run(call: &Call<'_>) -> io::Result<Finished> {
 
 async fn run_async(call: &Call<'_>) -> io::Result<Finished> {
     let piped_if = |is_piped: bool| {
-        if is_piped {
-            Stdio::piped()
-        } else {
-            Stdio::null()
-        }
+        if is_piped { Stdio::piped() } else { Stdio::null() }
     };
     let mut child = Command::new(call.program)
         .args(call.arguments)

@@ -45,9 +45,8 @@ impl Percent {
 fn printed(line: &str) -> Option<u32> {
     let (before, _) = line.split_once('%')?;
     let before = before.trim_end();
-    let number = before
-        .rsplit(|character: char| !character.is_ascii_digit() && character != '.')
-        .next()?;
+    let number =
+        before.rsplit(|character: char| !character.is_ascii_digit() && character != '.').next()?;
     let whole = number.split('.').next()?.parse::<u32>().ok()?;
     (whole <= 100).then_some(whole)
 }
@@ -78,16 +77,10 @@ mod tests {
     #[test]
     fn parses_printed_percentages() {
         let mut percent = Percent::default();
-        let reported: Vec<_> = [
-            "writing 10.5 %",
-            "writing 10.9%",
-            "99% done",
-            "1234%",
-            "a % b",
-        ]
-        .iter()
-        .filter_map(|line| percent.update(line))
-        .collect();
+        let reported: Vec<_> = ["writing 10.5 %", "writing 10.9%", "99% done", "1234%", "a % b"]
+            .iter()
+            .filter_map(|line| percent.update(line))
+            .collect();
         assert_eq!(reported, [10, 99]);
     }
 }

@@ -37,10 +37,7 @@ impl BuildSpec {
         check_image(&request.image)?;
         check_output(&request.output)?;
         if let Some(bad) = request.arguments.iter().find(|word| word.contains('\0')) {
-            return Err(Failed::invalid(
-                bad.replace('\0', ""),
-                "an argument contains a NUL byte",
-            ));
+            return Err(Failed::invalid(bad.replace('\0', ""), "an argument contains a NUL byte"));
         }
         let mut names = BTreeSet::new();
         let layouts = request
@@ -80,10 +77,7 @@ fn check_image(image: &str) -> Result<(), Failed> {
     if good {
         Ok(())
     } else {
-        Err(Failed::invalid(
-            image,
-            format!("{image:?} is not a valid image reference"),
-        ))
+        Err(Failed::invalid(image, format!("{image:?} is not a valid image reference")))
     }
 }
 
@@ -95,10 +89,7 @@ fn check_output(output: &str) -> Result<(), Failed> {
     if good {
         Ok(())
     } else {
-        Err(Failed::invalid(
-            output,
-            format!("{output:?} is not a valid output file name"),
-        ))
+        Err(Failed::invalid(output, format!("{output:?} is not a valid output file name")))
     }
 }
 
@@ -126,10 +117,7 @@ fn check_layout(root: &Root, name: &str, path: &str) -> Result<Layout, Failed> {
         )
         .hint("Copy the image there, for example with `skopeo copy … oci:DIRECTORY:TAG`."));
     }
-    Ok(Layout {
-        name: name.to_owned(),
-        path: place,
-    })
+    Ok(Layout { name: name.to_owned(), path: place })
 }
 
 #[cfg(test)]
@@ -151,10 +139,8 @@ mod tests {
         host.write("/srv/layout/oci-layout", "{}");
         host.write("/srv/a:b/oci-layout", "{}");
         host.write("/srv/empty/file", "");
-        let layout = |name: &str, path: &str| OciLayout {
-            name: name.to_owned(),
-            path: path.to_owned(),
-        };
+        let layout =
+            |name: &str, path: &str| OciLayout { name: name.to_owned(), path: path.to_owned() };
         let changed = |change: &dyn Fn(&mut BuildImageRequest)| {
             let mut request = good();
             change(&mut request);

@@ -48,10 +48,7 @@ fn by<T>(operator: &str, message: T) -> Request<T> {
 }
 
 fn failure(status: &Status) -> Failure {
-    assert!(
-        !status.details().is_empty(),
-        "the status has no failure details: {status}"
-    );
+    assert!(!status.details().is_empty(), "the status has no failure details: {status}");
     Failure::decode(status.details()).expect("a failure")
 }
 
@@ -124,15 +121,9 @@ async fn a_build_reports_progress_streams_its_file_and_cleans_up() {
     let (_, out) = run.split_once(" --pull=never -v ").expect("a mount");
     let builds = host.root().at(BUILDS).display().to_string();
     let image = ":/out ghcr.io/siderolabs/imager:v1.11.5 iso --platform nocloud";
-    assert!(
-        out.starts_with(&builds) && out.ends_with(image),
-        "only /out is mounted: {run}"
-    );
+    assert!(out.starts_with(&builds) && out.ends_with(image), "only /out is mounted: {run}");
     assert_eq!(host.read("/engine/modes"), "777\n700\n");
-    assert!(
-        !host.exists("/var/lib/etcd-node"),
-        "the helper uninstalled itself"
-    );
+    assert!(!host.exists("/var/lib/etcd-node"), "the helper uninstalled itself");
 
     // Build again, with the image cached and a journal entry that keeps the helper installed.
     let entry = JournalEntry {
@@ -153,10 +144,7 @@ async fn mounts_and_privileges_are_opt_in() {
     host.write("/srv/base/oci-layout", "{}");
     host.write("/sys/fs/selinux/enforce", "1");
     builder(&host, "cat >\"$OUT/nocloud-amd64.iso\"\n");
-    let layout = OciLayout {
-        name: "base".to_owned(),
-        path: "/srv/base".to_owned(),
-    };
+    let layout = OciLayout { name: "base".to_owned(), path: "/srv/base".to_owned() };
     let all = BuildImageRequest {
         layouts: vec![layout],
         privileged: true,
@@ -169,49 +157,32 @@ async fn mounts_and_privileges_are_opt_in() {
     let run = run.lines().last().expect("a run");
     let base = host.root().at("/srv/base");
     let rest = format!(
-        ":/out -v {}:/layouts/base:ro -v /dev:/dev --privileged ghcr.io/siderolabs/imager:v1.11.5 -",
+        ":/out -v {}:/layouts/base:ro -v /dev:/dev --privileged ghcr.io/siderolabs/imager:v1.11.5 \
+         -",
         base.display()
     );
-    assert!(
-        run.contains("--pull=never --interactive --security-opt=label=disable -v "),
-        "{run}"
-    );
+    assert!(run.contains("--pull=never --interactive --security-opt=label=disable -v "), "{run}");
     assert!(run.ends_with(&rest), "{run}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_failure_is_classified_and_cleaned_up() {
     let host = host();
-    host.write(
-        "/engine/no-pull",
-        "Error: initializing source: unauthorized\n",
-    );
+    host.write("/engine/no-pull", "Error: initializing source: unauthorized\n");
     let failure = build_err(&host, request(), Kind::PullFailed).await;
     assert_eq!(failure.output, ["Error: initializing source: unauthorized"]);
     assert!(failure.hint.contains("podman login"), "{failure:?}");
-    host.write(
-        "/engine/no-pull",
-        "Error: writing blob: no space left on device\n",
-    );
+    host.write("/engine/no-pull", "Error: writing blob: no space left on device\n");
     build_err(&host, request(), Kind::DiskFull).await;
     fs::remove_file(host.root().at("/engine/no-pull")).expect("a file");
 
-    builder(
-        &host,
-        "echo one >&2\necho 'Error: no such extension' >&2\n(exit 1)\n",
-    );
+    builder(&host, "echo one >&2\necho 'Error: no such extension' >&2\n(exit 1)\n");
     let failure = build_err(&host, request(), Kind::BuildFailed).await;
     assert_eq!(failure.output, ["one", "Error: no such extension"]);
     assert!(failure.message.contains("status 1"), "{failure:?}");
-    builder(
-        &host,
-        "echo 'write /out/x: no space left on device' >&2\n(exit 1)\n",
-    );
+    builder(&host, "echo 'write /out/x: no space left on device' >&2\n(exit 1)\n");
     build_err(&host, request(), Kind::DiskFull).await;
-    builder(
-        &host,
-        "echo 'Error: error setting selinux xattr for x' >&2\n(exit 1)\n",
-    );
+    builder(&host, "echo 'Error: error setting selinux xattr for x' >&2\n(exit 1)\n");
     let failure = build_err(&host, request(), Kind::BuildFailed).await;
     assert!(failure.hint.contains("Talos 1.13"), "{failure:?}");
     builder(&host, "(exit 127)\n");
@@ -221,12 +192,7 @@ async fn each_failure_is_classified_and_cleaned_up() {
 
     builder(&host, ": >\"$OUT/metal-amd64.iso\"\n: >\"$OUT/cmdline\"\n");
     let failure = build_err(&host, request(), Kind::OutputMissing).await;
-    assert!(
-        failure
-            .message
-            .contains("it produced cmdline, metal-amd64.iso"),
-        "{failure:?}"
-    );
+    assert!(failure.message.contains("it produced cmdline, metal-amd64.iso"), "{failure:?}");
     builder(&host, "ln -s /etc/passwd \"$OUT/nocloud-amd64.iso\"\n");
     build_err(&host, request(), Kind::OutputMissing).await;
 }
@@ -248,10 +214,7 @@ async fn distinguishes_a_killed_container_from_a_failed_one() {
 async fn a_build_times_out() {
     let host = host();
     gated(&host, GOOD);
-    let short = BuildImageRequest {
-        timeout_ms: 300,
-        ..request()
-    };
+    let short = BuildImageRequest { timeout_ms: 300, ..request() };
     let failure = build_err(&host, short, Kind::Deadline).await;
     assert_eq!(failure.output, ["ready"]);
     assert!(calls(&host).contains(&"rm".to_owned()));
@@ -311,9 +274,7 @@ async fn cleans_up_orphaned_builds_but_not_running_ones() {
     assert!(!host.exists(&left));
 
     host.write("/engine/container", &running);
-    tokio::task::spawn_blocking(|| open(gate))
-        .await
-        .expect("no panic");
+    tokio::task::spawn_blocking(|| open(gate)).await.expect("no panic");
     let mut chunks = Vec::new();
     while let Some(event) = stream.next().await {
         if let Some(Event::Chunk(chunk)) = event.expect("no failure").event {
@@ -342,20 +303,15 @@ async fn finds_an_engine_or_reports_why_not() {
         install_as(&host, "docker");
         // Podman installed as `docker`, as the podman-docker package does.
         let found = engine::probe(host.root(), "").expect("docker is there");
-        assert_eq!(
-            (found.engine.as_str(), found.version.as_str()),
-            ("docker", "5.4.2")
-        );
+        assert_eq!((found.engine.as_str(), found.version.as_str()), ("docker", "5.4.2"));
         assert!(found.path.ends_with("/usr/local/bin/docker") && found.free_bytes > 0);
-        assert_eq!(
-            unusable(&host, "podman").to_string(),
-            "podman is not installed"
-        );
+        assert_eq!(unusable(&host, "podman").to_string(), "podman is not installed");
 
         host.write("/engine/version", "Docker version 28.5.2, build 1234567\n");
         for (output, text) in [
             (
-                "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?",
+                "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the \
+                 docker daemon running?",
                 "its daemon is not running",
             ),
             (
@@ -381,13 +337,11 @@ async fn finds_an_engine_or_reports_why_not() {
 #[tokio::test(flavor = "multi_thread")]
 async fn redacts_secrets_in_builder_output() {
     let host = host();
-    let text = "echo 'talos.config=https://ops:hunter2@c.example/' >&2\necho 'token: hunter2' >&2\n(exit 1)\n";
+    let text = "echo 'talos.config=https://ops:hunter2@c.example/' >&2\necho 'token: hunter2' \
+                >&2\n(exit 1)\n";
     builder(&host, text);
     let service = Service::new(host.root().clone());
     let (events, result) = build(&service, request()).await;
     let text = format!("{events:?} {result:?}");
-    assert!(
-        text.contains("c.example") && !text.contains("hunter2"),
-        "{text}"
-    );
+    assert!(text.contains("c.example") && !text.contains("hunter2"), "{text}");
 }

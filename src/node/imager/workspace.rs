@@ -50,11 +50,7 @@ impl Workspace {
             // private parent keeps other users out.
             .and_then(|()| fs::set_permissions(&directory, Permissions::from_mode(0o777)))
             .map_err(|error| Failed::io("creating", &directory, &error))?;
-        Ok(Self {
-            directory,
-            container: container(&name),
-            _lock: lock,
-        })
+        Ok(Self { directory, container: container(&name), _lock: lock })
     }
 
     /// Opens the output file, and returns it with its size.
@@ -82,10 +78,7 @@ impl Workspace {
         Failed::new(
             Kind::OutputMissing,
             output,
-            format!(
-                "{} succeeded but did not produce {output}: {produced}",
-                spec.image
-            ),
+            format!("{} succeeded but did not produce {output}: {produced}", spec.image),
         )
         .hint("Check the platform, architecture and output kind in the builder's arguments.")
         .output(&names.join("\n"))
@@ -113,9 +106,7 @@ pub(super) fn sweep(
 
 fn names(directory: &Path) -> Vec<String> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    entries
-        .map(|entry| entry.file_name().to_string_lossy().into_owned())
-        .collect()
+    entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
 }
 
 fn container(name: &str) -> String {

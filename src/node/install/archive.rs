@@ -87,11 +87,7 @@ pub(super) fn unpack(
     chunks: Chunks,
     to: &Path,
 ) -> Result<(), Failed> {
-    let mut incoming = Incoming {
-        chunks,
-        rest: Bytes::new(),
-        hasher: Hasher::new(),
-    };
+    let mut incoming = Incoming { chunks, rest: Bytes::new(), hasher: Hasher::new() };
     let result = if let Some(recompressed) = &header.recompressed {
         let dictionary = read_dictionary(root, recompressed)?;
         extract_recompressed(&header.binaries, &mut incoming, &dictionary, to)
@@ -117,17 +113,9 @@ pub(super) fn unpack(
         ));
     }
     let found = result.map_err(|error| {
-        Failed::invalid(
-            &header.directory,
-            format!("the archive cannot be unpacked: {error}"),
-        )
+        Failed::invalid(&header.directory, format!("the archive cannot be unpacked: {error}"))
     })?;
-    match header
-        .binaries
-        .iter()
-        .zip(found)
-        .find(|(_, found)| *found == Match::None)
-    {
+    match header.binaries.iter().zip(found).find(|(_, found)| *found == Match::None) {
         None => Ok(()),
         Some((binary, _)) => Err(Failed::new(
             Kind::NotFound,
@@ -189,11 +177,7 @@ fn extract(binaries: &[InstallBinary], tar: impl Read, to: &Path) -> io::Result<
         if !entry.header().entry_type().is_file() {
             continue;
         }
-        let member = entry
-            .path()?
-            .to_string_lossy()
-            .trim_start_matches("./")
-            .to_owned();
+        let member = entry.path()?.to_string_lossy().trim_start_matches("./").to_owned();
         let best = binaries
             .iter()
             .enumerate()

@@ -42,23 +42,16 @@ pub(crate) fn install(
 ) -> Result<InstallResponse, Failed> {
     let directory = root.checked_path(&header.directory)?;
     check(header)?;
-    let _lock = lock::take(
-        root,
-        &lock::name_of("install", &header.directory),
-        operator,
-        LOCK_TIMEOUT,
-    )?;
+    let _lock =
+        lock::take(root, &lock::name_of("install", &header.directory), operator, LOCK_TIMEOUT)?;
     let links = header.binaries.iter().flat_map(|binary| &binary.links);
     let paths = links.map(|link| link.path.as_str());
     let mut written = ensure::Written::missing(root, paths.chain([header.directory.as_str()]));
     if let Some(binaries) = present(root, header)? {
         track(root, header, &binaries, operator, |_| Ok(()))?;
         written.relabel(root);
-        let outcome = if permissions::repair(root, header)? {
-            Outcome::Updated
-        } else {
-            Outcome::NotNeeded
-        };
+        let outcome =
+            if permissions::repair(root, header)? { Outcome::Updated } else { Outcome::NotNeeded };
         return Ok(InstallResponse {
             outcome: outcome.into(),
             binaries,
@@ -81,10 +74,7 @@ pub(crate) fn install(
             let path = scratch.0.join(&binary.name);
             let sha256 =
                 digest::file(&path).map_err(|error| Failed::io("reading", &path, &error))?;
-            Ok(InstalledBinary {
-                path: path_of(header, &binary.name),
-                sha256,
-            })
+            Ok(InstalledBinary { path: path_of(header, &binary.name), sha256 })
         })
         .collect::<Result<Vec<_>, Failed>>()?;
     let existed = directory.exists();
@@ -102,16 +92,8 @@ pub(crate) fn install(
     written.relabel(root);
     confirm(root, header, &binaries, operator)?;
     permissions::repair(root, header)?;
-    let outcome = if existed {
-        Outcome::Updated
-    } else {
-        Outcome::Added
-    };
-    Ok(InstallResponse {
-        outcome: outcome.into(),
-        binaries,
-        ..InstallResponse::default()
-    })
+    let outcome = if existed { Outcome::Updated } else { Outcome::Added };
+    Ok(InstallResponse { outcome: outcome.into(), binaries, ..InstallResponse::default() })
 }
 
 fn path_of(header: &InstallHeader, name: &str) -> String {
@@ -120,33 +102,22 @@ fn path_of(header: &InstallHeader, name: &str) -> String {
 
 fn check(header: &InstallHeader) -> Result<(), Failed> {
     let is_sum = header.archive_sha256.len() == 64
-        && header
-            .archive_sha256
-            .chars()
-            .all(|digit| matches!(digit, '0'..='9' | 'a'..='f'));
+        && header.archive_sha256.chars().all(|digit| matches!(digit, '0'..='9' | 'a'..='f'));
     if !is_sum {
         return Err(Failed::invalid(
             &header.directory,
-            format!(
-                "{:?} is not a SHA-256 in lowercase hex",
-                header.archive_sha256
-            ),
+            format!("{:?} is not a SHA-256 in lowercase hex", header.archive_sha256),
         ));
     }
     let plain = |name: &str| !name.is_empty() && !name.starts_with('.') && !name.contains('/');
-    match header
-        .binaries
-        .iter()
-        .find(|binary| binary.member.is_empty() || !plain(&binary.name))
-    {
+    match header.binaries.iter().find(|binary| binary.member.is_empty() || !plain(&binary.name)) {
         Some(binary) => Err(Failed::invalid(
             &binary.name,
             format!("{:?} is not a valid binary name", binary.name),
         )),
-        None if header.binaries.is_empty() => Err(Failed::invalid(
-            &header.directory,
-            "the request lists no binaries",
-        )),
+        None if header.binaries.is_empty() => {
+            Err(Failed::invalid(&header.directory, "the request lists no binaries"))
+        }
         None => Ok(()),
     }
 }
@@ -186,11 +157,7 @@ fn check_not_unmanaged(
     let is_same = |binary: &InstalledBinary| {
         digest::file(&root.at(&binary.path)).is_ok_and(|sha256| sha256 == binary.sha256)
     };
-    if binaries.iter().all(is_same) {
-        Ok(())
-    } else {
-        Err(Failed::unmanaged(&header.directory))
-    }
+    if binaries.iter().all(is_same) { Ok(()) } else { Err(Failed::unmanaged(&header.directory)) }
 }
 
 /// A new owner may repair binaries that others use, but not replace them with different ones. An
@@ -210,7 +177,7 @@ fn check_not_replacing(
         if let Some(other) = other {
             return Err(Failed::conflict(&binary.path, other).hint(
                 "Use the same release archive for all clusters of this version. If the other \
-                     cluster has the wrong archive, its plan reports that; apply it first.",
+                 cluster has the wrong archive, its plan reports that; apply it first.",
             ));
         }
     }
@@ -233,23 +200,14 @@ fn track(
     check(&ledger)?;
     let owner = &header.owner;
     let sum = header.archive_sha256.clone();
-    ledger.share(
-        root,
-        owner,
-        &header.directory,
-        SharedKind::Binaries,
-        Some(sum),
-    );
+    ledger.share(root, owner, &header.directory, SharedKind::Binaries, Some(sum));
     for binary in binaries {
         let sha256 = Some(binary.sha256.clone());
         ledger.share(root, owner, &binary.path, SharedKind::File, sha256);
     }
     let mut links = Vec::new();
     for link in header.binaries.iter().flat_map(|binary| &binary.links) {
-        let link = Link {
-            shared: true,
-            ..link.clone()
-        };
+        let link = Link { shared: true, ..link.clone() };
         if ensure::track_link(root, &mut ledger, owner, &link)? {
             links.push(link);
         }
@@ -309,16 +267,11 @@ fn move_into_place(
     atomic::sync_directory(directory)
 }
 
-/// fapolicyd caches a file's path until its modification time changes, and its rules do not allow the temporary path.
+/// fapolicyd caches a file's path until its modification time changes, and its rules do not allow
+/// the temporary path.
 fn touch(path: &Path) -> std::io::Result<()> {
-    let now = Timespec {
-        tv_sec: 0,
-        tv_nsec: UTIME_NOW,
-    };
-    let times = Timestamps {
-        last_access: now,
-        last_modification: now,
-    };
+    let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+    let times = Timestamps { last_access: now, last_modification: now };
     Ok(utimensat(CWD, path, &times, AtFlags::empty())?)
 }
 
@@ -334,19 +287,10 @@ impl Scratch {
         use std::os::unix::fs::PermissionsExt;
         // Include the parent's name: step and step-ca may have the same version and be installed
         // concurrently.
-        let parts: Vec<_> = directory
-            .iter()
-            .rev()
-            .take(2)
-            .map(|part| part.to_string_lossy())
-            .collect();
+        let parts: Vec<_> =
+            directory.iter().rev().take(2).map(|part| part.to_string_lossy()).collect();
         let name = parts.join("-");
-        for ancestor in directory
-            .ancestors()
-            .skip(1)
-            .filter(|path| path.is_dir())
-            .take(2)
-        {
+        for ancestor in directory.ancestors().skip(1).filter(|path| path.is_dir()).take(2) {
             Self::sweep(ancestor, &name);
         }
         let parent = directory

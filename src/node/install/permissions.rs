@@ -32,10 +32,8 @@ pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed
     let ids = record::root_ids();
     let links = header.binaries.iter().flat_map(|binary| &binary.links);
     let above = links.flat_map(|link| parents(&link.path));
-    let directories: BTreeSet<&str> = above
-        .chain(parents(&header.directory))
-        .chain([header.directory.as_str()])
-        .collect();
+    let directories: BTreeSet<&str> =
+        above.chain(parents(&header.directory)).chain([header.directory.as_str()]).collect();
     let mut changed = false;
     for directory in directories {
         let path = root.at(directory);
@@ -68,8 +66,8 @@ pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed
 
 /// The directory that a symlink at or below `/opt` leads to, if root owns the link.
 ///
-/// ostree systems link `/opt` to `/var/opt`, and administrators link it to larger disks. Another user's link is not
-/// followed: that user would choose which directory gets a new owner and mode.
+/// ostree systems link `/opt` to `/var/opt`, and administrators link it to larger disks. Another
+/// user's link is not followed: that user would choose which directory gets a new owner and mode.
 pub(crate) fn linked_directory(root: &Root, path: &str) -> Option<(PathBuf, Metadata)> {
     let link = root.at(path);
     let found = fs::symlink_metadata(&link).ok()?;
@@ -86,9 +84,8 @@ fn unusable_link(path: &str) -> Failed {
     let message = format!(
         "{path} is a symbolic link that root does not own, or that does not point to a directory"
     );
-    Failed::new(Kind::Unmanaged, path, message).hint(format!(
-        "Check its target, run `chown -h root {path}`, and apply again."
-    ))
+    Failed::new(Kind::Unmanaged, path, message)
+        .hint(format!("Check its target, run `chown -h root {path}`, and apply again."))
 }
 
 fn needs_repair(found: &Metadata, ids: Ids) -> bool {

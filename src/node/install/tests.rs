@@ -21,9 +21,7 @@ fn archive(members: &[(&str, &str)]) -> Vec<u8> {
         header.set_size(content.len() as u64);
         header.set_mode(0o644);
         header.set_cksum();
-        builder
-            .append_data(&mut header, path, content.as_bytes())
-            .expect("a member");
+        builder.append_data(&mut header, path, content.as_bytes()).expect("a member");
     }
     builder.into_inner().expect("tar").finish().expect("gzip")
 }
@@ -65,10 +63,7 @@ fn send(
     let sent = archive.to_vec();
     let pump = std::thread::spawn(move || {
         for chunk in sent.chunks(100) {
-            if sender
-                .blocking_send(Ok(Bytes::copy_from_slice(chunk)))
-                .is_err()
-            {
+            if sender.blocking_send(Ok(Bytes::copy_from_slice(chunk))).is_err() {
                 return;
             }
         }
@@ -109,10 +104,7 @@ fn repairs_a_modified_binary() {
     let header = header(&archive, "etcd_cluster/a");
     send(&host, &header, &archive).expect("installed");
     host.write("/opt/etcd/3.5.35/etcd", "something else");
-    assert_eq!(
-        send(&host, &header, &archive).expect("repaired").outcome(),
-        Outcome::Updated
-    );
+    assert_eq!(send(&host, &header, &archive).expect("repaired").outcome(), Outcome::Updated);
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "the server");
 }
 
@@ -126,11 +118,8 @@ fn repairs_the_modes_of_binaries_and_their_directories() {
     let set = |path, mode| {
         fs::set_permissions(host.root().at(path), fs::Permissions::from_mode(mode)).expect("set");
     };
-    let restricted = [
-        ("/opt/etcd", 0o700),
-        ("/opt/etcd/3.5.35", 0o750),
-        ("/opt/etcd/3.5.35/etcd", 0o600),
-    ];
+    let restricted =
+        [("/opt/etcd", 0o700), ("/opt/etcd/3.5.35", 0o750), ("/opt/etcd/3.5.35/etcd", 0o600)];
     for (path, mode) in restricted.into_iter().chain([("/opt", 0o711)]) {
         set(path, mode);
     }
@@ -140,11 +129,7 @@ fn repairs_the_modes_of_binaries_and_their_directories() {
     for (path, _) in restricted {
         assert_eq!(mode(path), 0o755, "{path}");
     }
-    assert_eq!(
-        mode("/opt"),
-        0o711,
-        "a pre-existing directory keeps its mode"
-    );
+    assert_eq!(mode("/opt"), 0o711, "a pre-existing directory keeps its mode");
     let again = send(&host, &header, &archive).expect("there");
     assert_eq!(again.outcome(), Outcome::NotNeeded);
 }
@@ -159,12 +144,7 @@ fn a_checksum_mismatch_leaves_nothing_behind() {
     flipped[middle] ^= 1;
     let mut longer = archive.clone();
     longer.write_all(b"more").expect("memory");
-    for bad in [
-        flipped,
-        longer,
-        archive[..archive.len() - 9].to_vec(),
-        Vec::new(),
-    ] {
+    for bad in [flipped, longer, archive[..archive.len() - 9].to_vec(), Vec::new()] {
         let failed = send(&host, &header, &bad).expect_err("another checksum");
         assert_eq!(failed.0.kind(), Kind::ChecksumMismatch, "{failed}");
         assert!(!host.exists("/opt"), "something was left");
@@ -176,19 +156,10 @@ fn a_dropped_connection_leaves_nothing_behind() {
     let host = TestHost::new();
     let archive = release();
     let (sender, chunks) = channel();
-    sender
-        .blocking_send(Ok(Bytes::copy_from_slice(&archive[..50])))
-        .expect("room");
-    sender
-        .blocking_send(Err(std::io::ErrorKind::ConnectionAborted.into()))
-        .expect("room");
+    sender.blocking_send(Ok(Bytes::copy_from_slice(&archive[..50]))).expect("room");
+    sender.blocking_send(Err(std::io::ErrorKind::ConnectionAborted.into())).expect("room");
     drop(sender);
-    let failed = install(
-        host.root(),
-        &header(&archive, "etcd_cluster/a"),
-        chunks,
-        "test",
-    );
+    let failed = install(host.root(), &header(&archive, "etcd_cluster/a"), chunks, "test");
     assert_eq!(failed.expect_err("cut").0.kind(), Kind::Internal);
     assert!(!host.exists("/opt"));
 }

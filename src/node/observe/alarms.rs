@@ -26,9 +26,7 @@ fn may_have_alarms(status: &StatusResponse) -> bool {
 }
 
 async fn request(mut client: Client) -> Result<Vec<EtcdAlarm>, Error> {
-    let response = client
-        .alarm(AlarmAction::Get, AlarmType::None, None)
-        .await?;
+    let response = client.alarm(AlarmAction::Get, AlarmType::None, None).await?;
     Ok(response.alarms().iter().filter_map(alarm).collect())
 }
 
@@ -38,8 +36,5 @@ fn alarm(alarm: &AlarmMember) -> Option<EtcdAlarm> {
         AlarmType::Corrupt => "CORRUPT",
         AlarmType::None => return None,
     };
-    Some(EtcdAlarm {
-        member_id: alarm.member_id(),
-        kind: kind.to_owned(),
-    })
+    Some(EtcdAlarm { member_id: alarm.member_id(), kind: kind.to_owned() })
 }

@@ -33,18 +33,10 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     // Looking up the user may block on the host's name service.
     let access = tokio::task::spawn_blocking({
         let (root, directory) = (root.clone(), directory.clone());
-        move || {
-            (
-                ca::exposed(&root, &directory),
-                ca::unreadable(&root, &directory),
-            )
-        }
+        move || (ca::exposed(&root, &directory), ca::unreadable(&root, &directory))
     });
     (fact.exposed, fact.closed) = access.await.map_err(|error| {
-        Failed::internal(
-            directory,
-            format!("the permission check was aborted: {error}"),
-        )
+        Failed::internal(directory, format!("the permission check was aborted: {error}"))
     })?;
     fact.lost = ca::missing_files(root, directory);
     fact.parts = ca::parts(&place);
@@ -55,10 +47,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);
     if let Ok(pem) = input::read_to_string(place.join(ca::INTERMEDIATE), input::SMALL_FILE_BYTES) {
-        (
-            fact.intermediate_fingerprint,
-            fact.intermediate_not_after_ms,
-        ) = x509::summary(&pem);
+        (fact.intermediate_fingerprint, fact.intermediate_not_after_ms) = x509::summary(&pem);
     }
     let request =
         input::read_to_string(place.join(ca::REQUEST), input::SMALL_FILE_BYTES).unwrap_or_default();
@@ -115,14 +104,8 @@ async fn external_fact(query: &CaQuery) -> CaFact {
         return match ca::encrypted_key(&query.urls, &query.root_fingerprint, &query.provisioner)
             .await
         {
-            Ok(encrypted_key) => CaFact {
-                encrypted_key,
-                ..CaFact::default()
-            },
-            Err(failed) => CaFact {
-                error: failed.to_string(),
-                ..CaFact::default()
-            },
+            Ok(encrypted_key) => CaFact { encrypted_key, ..CaFact::default() },
+            Err(failed) => CaFact { error: failed.to_string(), ..CaFact::default() },
         };
     }
     match ca::external_root(&query.urls, &query.root_fingerprint).await {
@@ -132,9 +115,6 @@ async fn external_fact(query: &CaQuery) -> CaFact {
             root_pem,
             ..CaFact::default()
         },
-        Err(failed) => CaFact {
-            error: failed.to_string(),
-            ..CaFact::default()
-        },
+        Err(failed) => CaFact { error: failed.to_string(), ..CaFact::default() },
     }
 }

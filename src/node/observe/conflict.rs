@@ -57,9 +57,7 @@ pub(super) fn all(
             })
         };
         for (unit, addresses) in &enabled {
-            let is_holder = holder
-                .as_ref()
-                .is_some_and(|holder| holder.service == *unit);
+            let is_holder = holder.as_ref().is_some_and(|holder| holder.service == *unit);
             if *unit != query.unit && !is_holder && addresses.iter().any(collides) {
                 conflicts.push(conflict(unit.clone(), String::new()));
             }
@@ -73,7 +71,8 @@ fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
     own.port() == other.port() && (other.ip().is_unspecified() || own.ip() == other.ip())
 }
 
-/// Enabled services that start an etcd server, are not running, and are not in the ledger, each with the addresses that it would listen on.
+/// Enabled services that start an etcd server, are not running, and are not in the ledger, each
+/// with the addresses that it would listen on.
 fn enabled_etcd(root: &Root, ledger: &Ledger) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     let is_candidate = |unit: &String| {
         let commands = || unit_file::values(root, unit, "ExecStart");
@@ -99,10 +98,7 @@ fn enabled_etcd(root: &Root, ledger: &Ledger) -> Result<Vec<(String, Vec<SocketA
 fn starts_server(command: &str) -> bool {
     let mut words = command.split([' ', '"', '\'']);
     // As an argument, a path that ends in "etcd" is usually a data directory.
-    let is_direct = command
-        .split(' ')
-        .next()
-        .is_some_and(|first| first.ends_with("/etcd"));
+    let is_direct = command.split(' ').next().is_some_and(|first| first.ends_with("/etcd"));
     words.any(|word| is_direct || word.ends_with("bin/etcd"))
         && !words.any(|word| matches!(word, "grpc-proxy" | "gateway"))
 }
@@ -112,9 +108,7 @@ fn settings(root: &Root, mut text: String) -> String {
     for option in ["environmentfiles", "config-file"] {
         let paths = values(&text, option).into_iter();
         let paths = paths.filter(|path| path.starts_with('/'));
-        let files: Vec<String> = paths
-            .filter_map(|path| bounded::text(&root.at(path)))
-            .collect();
+        let files: Vec<String> = paths.filter_map(|path| bounded::text(&root.at(path))).collect();
         text = format!("{text}\n{}", files.join("\n"));
     }
     text
@@ -123,15 +117,11 @@ fn settings(root: &Root, mut text: String) -> String {
 /// The values of an option, whether it is written as a flag, as a variable or in YAML.
 fn values<'a>(text: &'a str, option: &str) -> Vec<&'a str> {
     let mut found = Vec::new();
-    for line in text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'))
-    {
+    for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
         let normalized = line.to_ascii_lowercase().replace('_', "-");
         for (start, _) in normalized.match_indices(option) {
-            let mut words = line[start + option.len()..]
-                .trim_start_matches(['=', ':'])
-                .split([' ', '"', '\'']);
+            let mut words =
+                line[start + option.len()..].trim_start_matches(['=', ':']).split([' ', '"', '\'']);
             found.extend(words.find(|word| !word.is_empty()));
         }
     }

@@ -21,7 +21,8 @@ pub(super) struct Dials {
     pub(super) cut_off: HashMap<String, String>,
 }
 
-/// A name that does not resolve has no result. One with several addresses has the best of theirs, because etcd tries each.
+/// A name that does not resolve has no result. One with several addresses has the best of theirs,
+/// because etcd tries each.
 pub(super) async fn all(root: &Root, ports: &[String]) -> Dials {
     let attempts = ports.iter().map(|port| async move {
         if !port.contains(':') {
@@ -69,11 +70,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let open = listener.local_addr().expect("an address").to_string();
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
-        socket
-            .bind("127.0.0.1:0".parse().expect("an address"))
-            .expect("a port");
+        socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a port");
         let free = socket.local_addr().expect("an address").to_string();
-        // Only the resolver accepts this short form, and unlike `localhost`, it needs no /etc/hosts.
+        // Only the resolver accepts this short form, and unlike `localhost`, it needs no
+        // /etc/hosts.
         let (free, broken) = (free.replace("127.0.0.1", "127.1"), "no port".to_owned());
         let dials = all(&Root::host(), &[open.clone(), free.clone(), broken.clone()]).await;
         assert_eq!((dials.accepted, dials.refused), (vec![open], vec![free]));

@@ -23,16 +23,14 @@ const FIRST_TIMEOUT_MS: u32 = 2000;
 /// host.
 const HASH_TIMEOUT_MS: u32 = 25_000;
 
-/// Observes a member. Unless the query sets a timeout, a member that is slow to respond gets a second, longer probe.
+/// Observes a member. Unless the query sets a timeout, a member that is slow to respond gets a
+/// second, longer probe.
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
     if query.timeout_ms != 0 {
         return attempt(root, query).await;
     }
-    let first = EtcdQuery {
-        timeout_ms: FIRST_TIMEOUT_MS,
-        ..query.clone()
-    };
+    let first = EtcdQuery { timeout_ms: FIRST_TIMEOUT_MS, ..query.clone() };
     let mut fact = attempt(root, &first).await;
     if fact.timed_out && !unresponsive::contains(&query.endpoint) {
         if accepts(&query.endpoint).await {
@@ -55,10 +53,7 @@ fn spans_election(fact: &EtcdFact) -> bool {
 
 async fn attempt(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let started = Instant::now();
-    let mut fact = EtcdFact {
-        endpoint: query.endpoint.clone(),
-        ..EtcdFact::default()
-    };
+    let mut fact = EtcdFact { endpoint: query.endpoint.clone(), ..EtcdFact::default() };
     let probed = if query.is_peer_url {
         Box::pin(peer_url::probe(root, query, &mut fact)).await
     } else {
@@ -128,7 +123,8 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     match read {
         Ok(_) => fact.linearizable = true,
         Err(error) if is_denied(&error) => fact.linearizable = true,
-        // Users or roles changed while a token was in flight, which etcd also checks after consensus.
+        // Users or roles changed while a token was in flight, which etcd also checks after
+        // consensus.
         Err(error) if text(&error).contains("revision of auth store is old") => {
             fact.linearizable = true;
         }
@@ -158,18 +154,10 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
 }
 
 async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
-    let long_query = EtcdQuery {
-        timeout_ms: HASH_TIMEOUT_MS,
-        ..query.clone()
-    };
+    let long_query = EtcdQuery { timeout_ms: HASH_TIMEOUT_MS, ..query.clone() };
     let mut client = connect(root, &long_query).await.ok()?;
     let hashed = client.hash_kv(0).await.ok()?;
-    Some(format!(
-        "{}/{}/{}",
-        hashed.header()?.revision(),
-        hashed.compact_version(),
-        hashed.hash()
-    ))
+    Some(format!("{}/{}/{}", hashed.header()?.revision(), hashed.compact_version(), hashed.hash()))
 }
 
 /// The 99th percentile of WAL fsync latency, as the upper bound of its histogram bucket.
@@ -188,9 +176,7 @@ fn disk_ms(metrics: &str) -> Option<u32> {
             buckets.push((limit, value));
         }
     }
-    let (limit, _) = buckets
-        .into_iter()
-        .find(|(_, count)| all > 0.0 && *count >= all * 0.99)?;
+    let (limit, _) = buckets.into_iter().find(|(_, count)| all > 0.0 && *count >= all * 0.99)?;
     let limit = Duration::try_from_secs_f64(limit).ok()?;
     u32::try_from(limit.as_millis()).ok()
 }
@@ -214,18 +200,15 @@ mod tests {
         let name = "etcd_disk_wal_fsync_duration_seconds";
         let text = |counts: [u32; 3]| {
             format!(
-                "# TYPE {name} histogram\n{name}_bucket{{le=\"0.001\"}} {}\n{name}_bucket{{le=\"0.016\"}} {}\n\
-                 {name}_bucket{{le=\"+Inf\"}} {}\n{name}_sum 1.5\n{name}_count {}\n",
+                "# TYPE {name} histogram\n{name}_bucket{{le=\"0.001\"}} \
+                 {}\n{name}_bucket{{le=\"0.016\"}} {}\n{name}_bucket{{le=\"+Inf\"}} \
+                 {}\n{name}_sum 1.5\n{name}_count {}\n",
                 counts[0], counts[1], counts[2], counts[2]
             )
         };
         assert_eq!(disk_ms(&text([100, 100, 100])), Some(1));
         assert_eq!(disk_ms(&text([90, 99, 100])), Some(16));
-        assert_eq!(
-            disk_ms(&text([0, 0, 100])),
-            None,
-            "slower than the last bucket"
-        );
+        assert_eq!(disk_ms(&text([0, 0, 100])), None, "slower than the last bucket");
         assert_eq!(disk_ms(&text([0, 0, 0])), None);
         assert_eq!(disk_ms("other 1\n"), None);
     }

@@ -54,9 +54,7 @@ pub(super) fn fact(
                 && found.len() <= CONTENT_LIMIT
                 && !is_secret(&query.path)
                 && !has_private_key(&content);
-            fact.content = returns_content
-                .then(|| String::from_utf8(content).ok())
-                .flatten();
+            fact.content = returns_content.then(|| String::from_utf8(content).ok()).flatten();
         } else if found.uid() == record::root_ids().uid {
             fact.sha256 = crate::files::digest::binary(&path).unwrap_or_default();
         }
@@ -81,9 +79,8 @@ pub(super) fn fact(
         }
         Kind::Directory
     } else if found.is_symlink() {
-        fact.link_target = fs::read_link(&path)
-            .map(|target| target.display().to_string())
-            .unwrap_or_default();
+        fact.link_target =
+            fs::read_link(&path).map(|target| target.display().to_string()).unwrap_or_default();
         Kind::Link
     } else {
         Kind::Other

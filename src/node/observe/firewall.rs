@@ -1,4 +1,5 @@
-//! Detects the firewall that filters this host's incoming connections. It does not evaluate the rules.
+//! Detects the firewall that filters this host's incoming connections. It does not evaluate the
+//! rules.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -13,8 +14,8 @@ use crate::{
 /// The result only improves a hint, so a slow command must not fail the observation.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The firewall in front of `address`, which is an address or a DNS name of this host. Must be called from a blocking
-/// thread.
+/// The firewall in front of `address`, which is an address or a DNS name of this host. Must be
+/// called from a blocking thread.
 pub(super) fn fact(root: &Root, address: &str) -> Option<FirewallFact> {
     if address.is_empty() {
         return None;
@@ -28,13 +29,12 @@ pub(super) fn fact(root: &Root, address: &str) -> Option<FirewallFact> {
         .or_else(|| iptables(is_ipv6))
 }
 
-/// A host often maps its own name to a loopback address, which says nothing about the interface that others reach.
+/// A host often maps its own name to a loopback address, which says nothing about the interface
+/// that others reach.
 fn resolve(name: &str) -> Option<IpAddr> {
     name.parse().ok().or_else(|| {
         let entries = output("getent", &["ahosts", name])?;
-        let mut addresses = entries
-            .split_whitespace()
-            .filter_map(|word| word.parse().ok());
+        let mut addresses = entries.split_whitespace().filter_map(|word| word.parse().ok());
         addresses.find(|address: &IpAddr| !address.is_loopback())
     })
 }
@@ -44,10 +44,7 @@ fn output(program: &str, arguments: &[&str]) -> Option<String> {
 }
 
 fn of_kind(kind: Kind) -> FirewallFact {
-    FirewallFact {
-        kind: kind.into(),
-        ..FirewallFact::default()
-    }
+    FirewallFact { kind: kind.into(), ..FirewallFact::default() }
 }
 
 fn firewalld(address: Option<IpAddr>) -> Option<FirewallFact> {
@@ -62,10 +59,7 @@ fn firewalld(address: Option<IpAddr>) -> Option<FirewallFact> {
 fn zone(address: IpAddr) -> Option<String> {
     let address = address.to_string();
     let line = output("ip", &["-oneline", "address", "show", "to", &address])?;
-    let option = format!(
-        "--get-zone-of-interface={}",
-        line.split_whitespace().nth(1)?
-    );
+    let option = format!("--get-zone-of-interface={}", line.split_whitespace().nth(1)?);
     Some(output("firewall-cmd", &[&option])?.trim().to_owned())
 }
 
@@ -98,10 +92,7 @@ struct Chain {
 fn input_chains(listing: &str, is_ipv6: bool) -> Vec<Chain> {
     let family = if is_ipv6 { "ip6" } else { "ip" };
     let entries = serde_json::from_str::<Listing>(listing).map(|listing| listing.nftables);
-    let chains = entries
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.chain);
+    let chains = entries.into_iter().flatten().filter_map(|entry| entry.chain);
     chains
         .filter(|chain| chain.hook.as_deref() == Some("input"))
         .filter(|chain| chain.family == "inet" || (chain.family == family && chain.name != "INPUT"))
@@ -124,18 +115,12 @@ fn nftables(is_ipv6: bool) -> Option<FirewallFact> {
         })
         .map(|chain| format!("{} {} {}", chain.family, chain.table, chain.name))
         .collect();
-    (!chains.is_empty()).then(|| FirewallFact {
-        chains,
-        ..of_kind(Kind::Nftables)
-    })
+    (!chains.is_empty()).then(|| FirewallFact { chains, ..of_kind(Kind::Nftables) })
 }
 
 fn iptables(is_ipv6: bool) -> Option<FirewallFact> {
-    let (program, kind) = if is_ipv6 {
-        ("ip6tables", Kind::Ip6tables)
-    } else {
-        ("iptables", Kind::Iptables)
-    };
+    let (program, kind) =
+        if is_ipv6 { ("ip6tables", Kind::Ip6tables) } else { ("iptables", Kind::Iptables) };
     discards(&output(program, &["-S", "INPUT"])?).then(|| of_kind(kind))
 }
 
@@ -161,13 +146,9 @@ mod tests {
 
     #[test]
     fn an_empty_rule_set_is_no_firewall() {
-        assert!(!discards(
-            "type filter hook input priority filter; policy accept;"
-        ));
+        assert!(!discards("type filter hook input priority filter; policy accept;"));
         assert!(!discards("-P INPUT ACCEPT\n-A INPUT -j KUBE-FIREWALL\n"));
-        assert!(discards(
-            "type filter hook input priority filter; policy drop;"
-        ));
+        assert!(discards("type filter hook input priority filter; policy drop;"));
         assert!(discards("-P INPUT ACCEPT\n-A INPUT -j REJECT\n"));
     }
 }

@@ -16,12 +16,7 @@ static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
 });
 
 pub(super) fn fact(root: &Root) -> Host {
-    let read = |path: &str| {
-        fs::read_to_string(root.at(path))
-            .unwrap_or_default()
-            .trim()
-            .to_owned()
-    };
+    let read = |path: &str| fs::read_to_string(root.at(path)).unwrap_or_default().trim().to_owned();
     let mut release = read("/etc/os-release");
     if release.is_empty() {
         release = read("/usr/lib/os-release");
@@ -63,11 +58,7 @@ pub(super) fn sources(peers: &[String]) -> Vec<String> {
 pub(super) fn loopback_names(hosts: &str) -> HashMap<String, String> {
     let mut names: BTreeMap<&str, Vec<IpAddr>> = BTreeMap::new();
     for line in hosts.lines() {
-        let mut words = line
-            .split('#')
-            .next()
-            .unwrap_or_default()
-            .split_whitespace();
+        let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
         let Some(address) = words.next().and_then(|word| word.parse().ok()) else {
             continue;
         };
@@ -95,10 +86,7 @@ fn field(release: &str, name: &str) -> String {
 /// From "systemd 247 (247.3-7)" or "systemd 257~rc1".
 fn systemd_version(text: &str) -> Option<u32> {
     let word = text.split_whitespace().nth(1)?;
-    word.split(|character: char| !character.is_ascii_digit())
-        .next()?
-        .parse()
-        .ok()
+    word.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The sorted interface addresses from the kernel's tables, excluding loopback and link-local
@@ -138,29 +126,21 @@ mod tests {
         assert_eq!(field(release, "ID"), "debian");
         assert_eq!(field(release, "VERSION_ID"), "11");
         assert_eq!(field(release, "MISSING"), "");
-        assert_eq!(
-            systemd_version("systemd 247 (247.3-7+deb11u5)\n+PAM"),
-            Some(247)
-        );
+        assert_eq!(systemd_version("systemd 247 (247.3-7+deb11u5)\n+PAM"), Some(247));
         assert_eq!(systemd_version("systemd 257~rc1"), Some(257));
         assert_eq!(systemd_version(""), None);
     }
 
     #[test]
     fn finds_names_that_resolve_only_to_loopback() {
-        let hosts = "127.0.0.1 localhost\n127.0.1.1\tDB1.example db1 # by the installer\n\
-            #127.0.1.1 off\n::1 localhost both\n10.0.1.10 both etcd1\nrubbish\n";
+        let hosts = "127.0.0.1 localhost\n127.0.1.1\tDB1.example db1 # by the \
+                     installer\n#127.0.1.1 off\n::1 localhost both\n10.0.1.10 both \
+                     etcd1\nrubbish\n";
         let mut names: Vec<_> = loopback_names(hosts).into_iter().collect();
         names.sort();
-        let expected = [
-            ("db1", "127.0.1.1"),
-            ("db1.example", "127.0.1.1"),
-            ("localhost", "127.0.0.1"),
-        ];
-        assert_eq!(
-            names,
-            expected.map(|(name, address)| (name.to_owned(), address.to_owned()))
-        );
+        let expected =
+            [("db1", "127.0.1.1"), ("db1.example", "127.0.1.1"), ("localhost", "127.0.0.1")];
+        assert_eq!(names, expected.map(|(name, address)| (name.to_owned(), address.to_owned())));
     }
 
     #[test]
@@ -172,11 +152,11 @@ mod tests {
     #[test]
     fn finds_addresses_in_the_kernels_tables() {
         let trie = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.0.1.10\n        /32 host LOCAL\n     \
-            |-- 10.0.1.255\n        /32 link BROADCAST\n     |-- 127.0.0.1\n        /32 host LOCAL\n\
-            Local:\n     |-- 10.0.1.10\n        /32 host LOCAL\n";
-        let inet6 = "00000000000000000000000000000001 01 80 10 80       lo\n\
-            fd000000000000000000000000000010 02 40 00 80     host0\n\
-            fe80000000000000000000000000abcd 02 40 20 80     host0\n";
+                    |-- 10.0.1.255\n        /32 link BROADCAST\n     |-- 127.0.0.1\n        /32 \
+                    host LOCAL\nLocal:\n     |-- 10.0.1.10\n        /32 host LOCAL\n";
+        let inet6 = "00000000000000000000000000000001 01 80 10 80       \
+                     lo\nfd000000000000000000000000000010 02 40 00 80     \
+                     host0\nfe80000000000000000000000000abcd 02 40 20 80     host0\n";
         assert_eq!(addresses(trie, inet6), ["10.0.1.10", "fd00::10"]);
     }
 }

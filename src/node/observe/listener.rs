@@ -6,7 +6,8 @@ use tokio::{net::TcpListener, sync::Mutex, task::JoinHandle, time::sleep};
 
 static OPEN: Mutex<BTreeMap<SocketAddr, JoinHandle<()>>> = Mutex::const_new(BTreeMap::new());
 
-/// Listens for `duration` from now, and closes an earlier listener. The probes show whether the address could be bound.
+/// Listens for `duration` from now, and closes an earlier listener. The probes show whether the
+/// address could be bound.
 pub(super) async fn hold(address: SocketAddr, duration: Duration) {
     let mut open = OPEN.lock().await;
     if let Some(earlier) = open.remove(&address) {

@@ -60,12 +60,7 @@ pub(crate) async fn observe(
     let issuers = futures::future::join_all(request.issuers.iter().map(|path| issuer(root, path)));
     let host = task::spawn_blocking({
         let root = root.clone();
-        move || {
-            (
-                host::fact(&root),
-                ensure::timer_helper_version(&root).unwrap_or_default(),
-            )
-        }
+        move || (host::fact(&root), ensure::timer_helper_version(&root).unwrap_or_default())
     });
     let units = task::spawn_blocking({
         let (names, reasons) = (request.units.clone(), request.reasons.clone());
@@ -126,10 +121,7 @@ async fn issuer(root: &Root, path: &str) -> IssuerFact {
 }
 
 fn panicked(error: &JoinError) -> Failed {
-    Failed::internal(
-        "Observe",
-        format!("observing the host was aborted: {error}"),
-    )
+    Failed::internal("Observe", format!("observing the host was aborted: {error}"))
 }
 
 /// The facts that need only local, blocking reads.
@@ -161,11 +153,7 @@ fn local_facts(
             })
             .collect(),
         ports: port::facts(&request.ports, ledger, &request.owners),
-        users: request
-            .users
-            .iter()
-            .map(|name| user(root, ledger, name))
-            .collect(),
+        users: request.users.iter().map(|name| user(root, ledger, name)).collect(),
         owners: ledger
             .owners
             .keys()
@@ -186,11 +174,7 @@ fn local_facts(
         scheduled_owners: others.scheduled_owners,
         log: audit_log::last(root, request.log_lines),
         shown: served_certificate::fingerprints(&request.shown),
-        space: request
-            .space
-            .iter()
-            .map(|path| space::fact(root, path))
-            .collect(),
+        space: request.space.iter().map(|path| space::fact(root, path)).collect(),
         ..ObserveResponse::default()
     })
 }
@@ -199,10 +183,7 @@ fn owner(ledger: &Ledger, name: &str) -> OwnerFact {
     let entry = &ledger.owners[name];
     let shared = ledger.shared.iter().filter(|(_, shared)| {
         shared.owners.contains(name)
-            && matches!(
-                shared.kind,
-                SharedKind::File | SharedKind::Unit | SharedKind::Link
-            )
+            && matches!(shared.kind, SharedKind::File | SharedKind::Unit | SharedKind::Link)
     });
     OwnerFact {
         owner: name.to_owned(),
@@ -224,10 +205,7 @@ fn owner(ledger: &Ledger, name: &str) -> OwnerFact {
 fn user(root: &Root, ledger: &Ledger, name: &str) -> UserFact {
     let owners = ledger.shared.get(&format!("user:{name}"));
     let owners = owners.map(|shared| shared.owners.iter().cloned().collect());
-    let absent = UserFact {
-        name: name.to_owned(),
-        ..UserFact::default()
-    };
+    let absent = UserFact { name: name.to_owned(), ..UserFact::default() };
     match account::user(root, name) {
         Some(found) => UserFact {
             present: true,

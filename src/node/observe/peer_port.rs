@@ -1,7 +1,7 @@
 //! Whether a member that is starting serves its peers yet.
 //!
-//! etcd listens, and completes TLS handshakes, while it still loads its database. Only an HTTP response shows that it
-//! serves. Unlike the client port, the peer port responds without quorum.
+//! etcd listens, and completes TLS handshakes, while it still loads its database. Only an HTTP
+//! response shows that it serves. Unlike the client port, the peer port responds without quorum.
 
 use std::{error::Error, io, iter, time::Duration};
 
@@ -57,9 +57,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let socket = TcpSocket::new_v4().expect("a socket");
-        socket
-            .bind("127.0.0.1:0".parse().expect("an address"))
-            .expect("a port");
+        socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a port");
         let endpoint = format!("http://{}", socket.local_addr().expect("an address"));
         let probe = async |timeout_ms: u32| {
             let query = EtcdQuery {

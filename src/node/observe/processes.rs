@@ -33,9 +33,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
     for process in &mut processes {
         process.is_enabled = enabled.contains(&process.unit);
         process.environment_files = unit_file::values(root, &process.unit, "EnvironmentFile");
-        process
-            .environment_files
-            .retain(|path| root.at(path).exists());
+        process.environment_files.retain(|path| root.at(path).exists());
         let path = format!("/etc/systemd/system/{}", process.unit);
         let is_unmanaged = ledger.ownership(&path, "") == Ownership::Unknown;
         if is_unmanaged && !process.is_contained && !process.unit.is_empty() {
@@ -48,9 +46,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
     let [jobs, backup_jobs, ca_backup_jobs] = jobs::names(root, ledger);
     Ok(ObserveResponse {
         stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
-        ca_units: cas
-            .filter(|unit| unit_file::command(root, unit, "step-ca").is_some())
-            .collect(),
+        ca_units: cas.filter(|unit| unit_file::command(root, unit, "step-ca").is_some()).collect(),
         jobs,
         backup_jobs,
         ca_backup_jobs,
@@ -121,11 +117,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let arguments = words(&fs::read(place.join("cmdline")).unwrap_or_default());
     let environment = environment(&fs::read(place.join("environ")).unwrap_or_default());
     // A container has its own root directory.
-    let of = |path: &Path| {
-        fs::metadata(path)
-            .map(|found| (found.dev(), found.ino()))
-            .ok()
-    };
+    let of = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();
     let is_contained = of(&place.join("root")) != of(Path::new("/"));
     let file = configuration_file(&arguments, &environment);
     let configuration = file.filter(|_| !is_contained).and_then(|file| {
@@ -136,15 +128,9 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let unit = unit_of(&text("cgroup"));
     Some(EtcdProcess {
         pid,
-        unit: if is_contained || is_dedicated(&unit, pid) {
-            unit
-        } else {
-            String::new()
-        },
+        unit: if is_contained || is_dedicated(&unit, pid) { unit } else { String::new() },
         executable: executable.display().to_string(),
-        user: user
-            .map(|uid| account::user_name(root, uid))
-            .unwrap_or_default(),
+        user: user.map(|uid| account::user_name(root, uid)).unwrap_or_default(),
         arguments,
         environment,
         configuration: configuration.unwrap_or_default(),
@@ -160,15 +146,11 @@ fn is_dedicated(name: &str, pid: u32) -> bool {
         || unit::facts(&[name.to_owned()]).is_ok_and(|facts| facts[0].main_pid == pid)
 }
 
-/// Splits NUL-terminated strings. An empty one is kept, because it is the value of the flag before it.
+/// Splits NUL-terminated strings. An empty one is kept, because it is the value of the flag before
+/// it.
 pub(super) fn words(bytes: &[u8]) -> Vec<String> {
-    let words = bytes
-        .strip_suffix(b"\0")
-        .unwrap_or(bytes)
-        .split(|byte| *byte == 0);
-    words
-        .map(|word| OsStr::from_bytes(word).to_string_lossy().into_owned())
-        .collect()
+    let words = bytes.strip_suffix(b"\0").unwrap_or(bytes).split(|byte| *byte == 0);
+    words.map(|word| OsStr::from_bytes(word).to_string_lossy().into_owned()).collect()
 }
 
 /// Whether a variable configures etcd. Some third-party images store passwords among those.
@@ -190,16 +172,12 @@ fn configuration_file(
     arguments: &[String],
     environment: &HashMap<String, String>,
 ) -> Option<String> {
-    let by_flag = arguments
-        .iter()
-        .enumerate()
-        .rev()
-        .find_map(
-            |(index, argument)| match argument.strip_prefix('-')?.trim_start_matches('-') {
-                "config-file" => arguments.get(index + 1).map(String::as_str),
-                flag => flag.strip_prefix("config-file="),
-            },
-        );
+    let by_flag = arguments.iter().enumerate().rev().find_map(|(index, argument)| {
+        match argument.strip_prefix('-')?.trim_start_matches('-') {
+            "config-file" => arguments.get(index + 1).map(String::as_str),
+            flag => flag.strip_prefix("config-file="),
+        }
+    });
     let by_variable = environment.get("ETCD_CONFIG_FILE").map(String::as_str);
     let mut paths = by_flag.into_iter().chain(by_variable);
     paths.find(|path| !path.is_empty()).map(str::to_owned)
@@ -237,31 +215,21 @@ mod tests {
         let host = crate::test_host::TestHost::new();
         host.write(
             "/usr/lib/systemd/system/etcd.service",
-            "Environment=\"ETCD_NAME=a b\" ETCD_PROXY=off\nEnvironmentFile=-/etc/default/%p\nExecStart=/bin/false\n",
+            "Environment=\"ETCD_NAME=a b\" \
+             ETCD_PROXY=off\nEnvironmentFile=-/etc/default/%p\nExecStart=/bin/false\n",
         );
         host.write(
             "/etc/systemd/system/etcd.service.d/override.conf",
-            "ExecStart=\nExecStart=/bin/bash -c \"GOMAXPROCS=$(nproc) /usr/bin/etcd --wal-dir=${WAL} $MORE\"\n",
+            "ExecStart=\nExecStart=/bin/bash -c \"GOMAXPROCS=$(nproc) /usr/bin/etcd \
+             --wal-dir=${WAL} $MORE\"\n",
         );
-        host.write(
-            "/etc/default/etcd",
-            "ETCD_DATA_DIR=\"/d\"\nWAL=/w\nMORE='--a --b'\n",
-        );
+        host.write("/etc/default/etcd", "ETCD_DATA_DIR=\"/d\"\nWAL=/w\nMORE='--a --b'\n");
         let member = stopped(host.root(), "etcd.service".to_owned()).expect("a member");
-        assert_eq!(
-            member.arguments,
-            ["/usr/bin/etcd", "--wal-dir=/w", "--a", "--b"]
-        );
-        let expected = [
-            ("ETCD_NAME", "a b"),
-            ("ETCD_PROXY", "off"),
-            ("ETCD_DATA_DIR", "/d"),
-        ];
+        assert_eq!(member.arguments, ["/usr/bin/etcd", "--wal-dir=/w", "--a", "--b"]);
+        let expected = [("ETCD_NAME", "a b"), ("ETCD_PROXY", "off"), ("ETCD_DATA_DIR", "/d")];
         assert_eq!(
             member.environment,
-            expected
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into()
+            expected.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
         );
     }
 
@@ -273,22 +241,14 @@ mod tests {
         };
         unit(
             "etcd-idle",
-            "Environment=ETCD_NAME=a\nEnvironmentFile=-/etc/idle\nExecStart=/usr/bin/etcd \\\n --data-dir /d\n",
+            "Environment=ETCD_NAME=a\nEnvironmentFile=-/etc/idle\nExecStart=/usr/bin/etcd \\\n \
+             --data-dir /d\n",
         );
         host.write("/etc/idle", "ETCD_NAME=b\nETCD_ROOT_PASSWORD=x\n");
-        unit(
-            "etcd-backup",
-            "ExecStart=/usr/bin/etcdctl snapshot save x\n",
-        );
-        host.write(
-            "/etc/systemd/system/etcd-old.service.before",
-            "ExecStart=/usr/bin/etcd\n",
-        );
+        unit("etcd-backup", "ExecStart=/usr/bin/etcdctl snapshot save x\n");
+        host.write("/etc/systemd/system/etcd-old.service.before", "ExecStart=/usr/bin/etcd\n");
         unit("etcd-masked", "ExecStart=/usr/bin/etcd\n");
-        host.write(
-            "/etc/systemd/system/step-ca.service",
-            "ExecStart=/opt/bin/step-ca ca.json\n",
-        );
+        host.write("/etc/systemd/system/step-ca.service", "ExecStart=/opt/bin/step-ca ca.json\n");
         std::os::unix::fs::symlink(
             "/dev/null",
             host.root().at("/etc/systemd/system/etcd-masked.service"),
@@ -299,13 +259,8 @@ mod tests {
             all(&root, &Ledger::load(&root).expect("a ledger")).expect("observed")
         });
         assert_eq!(found.ca_units, ["step-ca.service"]);
-        let [member] = &found.stopped[..] else {
-            panic!("{:?}", found.stopped)
-        };
+        let [member] = &found.stopped[..] else { panic!("{:?}", found.stopped) };
         assert_eq!(member.arguments, ["/usr/bin/etcd", "--data-dir", "/d"]);
-        assert_eq!(
-            member.environment,
-            [("ETCD_NAME".to_owned(), "b".to_owned())].into()
-        );
+        assert_eq!(member.environment, [("ETCD_NAME".to_owned(), "b".to_owned())].into());
     }
 }

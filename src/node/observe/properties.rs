@@ -54,7 +54,8 @@ fn addresses_round_trip_through_the_tables_of_the_kernel() {
 
 #[test]
 fn a_damaged_socket_table_yields_only_listeners() {
-    let sample = "sl\n0: 0100007F:094B 0:0 0A 0:0 0:0 0 0 0 4711\n1: 0100007F:094C 0:0 01 0:0 0:0 0 0 0 4712\n";
+    let sample = "sl\n0: 0100007F:094B 0:0 0A 0:0 0:0 0 0 0 4711\n1: 0100007F:094C 0:0 01 0:0 0:0 \
+                  0 0 0 4712\n";
     check_mutations(2000, &[sample], |table| {
         let found = port::listeners(table).count();
         assert!(found <= table.matches("0A").count());

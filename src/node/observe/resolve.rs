@@ -35,12 +35,7 @@ pub(super) async fn endpoint(root: &Root, text: &str) -> Option<Vec<SocketAddr>>
     }
     let (name, port) = text.rsplit_once(':')?;
     let (port, addresses) = (port.parse().ok()?, lookup(&getent(root)?, name).await?);
-    Some(
-        addresses
-            .into_iter()
-            .map(|address| SocketAddr::new(address, port))
-            .collect(),
-    )
+    Some(addresses.into_iter().map(|address| SocketAddr::new(address, port)).collect())
 }
 
 async fn lookup(getent: &str, name: &str) -> Option<BTreeSet<IpAddr>> {
@@ -49,17 +44,11 @@ async fn lookup(getent: &str, name: &str) -> Option<BTreeSet<IpAddr>> {
         command::run_with(&getent, &["ahosts", "--", &name], &[], TIMEOUT)
     });
     let output = output.await.ok()?.ok()?;
-    Some(
-        output
-            .lines()
-            .filter_map(|line| line.split_whitespace().next()?.parse().ok())
-            .collect(),
-    )
+    Some(output.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect())
 }
 
 fn getent(root: &Root) -> Option<String> {
-    let mut paths = command::PATH
-        .split(':')
-        .map(|directory| root.at(&format!("{directory}/getent")));
+    let mut paths =
+        command::PATH.split(':').map(|directory| root.at(&format!("{directory}/getent")));
     Some(paths.find(|path| path.exists())?.display().to_string())
 }

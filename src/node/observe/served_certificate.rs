@@ -31,10 +31,7 @@ impl ServerCertVerifier for Recorder {
         _ocsp_response: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let mut fingerprint = self
-            .fingerprint
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut fingerprint = self.fingerprint.lock().unwrap_or_else(PoisonError::into_inner);
         *fingerprint = Some(digest::bytes(end_entity));
         Err(abort_handshake())
     }
@@ -68,9 +65,7 @@ fn abort_handshake() -> Error {
 
 /// SHA-256 (hex) of the certificate that each port serves. Ports that serve none are omitted.
 pub(super) fn fingerprints(ports: &[String]) -> HashMap<String, String> {
-    let served = ports
-        .iter()
-        .filter_map(|port| Some((port.clone(), fingerprint(port)?)));
+    let served = ports.iter().filter_map(|port| Some((port.clone(), fingerprint(port)?)));
     served.collect()
 }
 
@@ -78,9 +73,7 @@ fn fingerprint(port: &str) -> Option<String> {
     let address: SocketAddr = port.parse().ok()?;
     let provider: Arc<CryptoProvider> = aws_lc_rs::default_provider().into();
     let recorder = Arc::new(Recorder {
-        schemes: provider
-            .signature_verification_algorithms
-            .supported_schemes(),
+        schemes: provider.signature_verification_algorithms.supported_schemes(),
         fingerprint: Mutex::default(),
     });
     let config = ClientConfig::builder_with_provider(provider)
@@ -95,10 +88,7 @@ fn fingerprint(port: &str) -> Option<String> {
     stream.set_write_timeout(Some(SLOW_TIMEOUT)).ok()?;
     // The handshake always fails, normally after the certificate was recorded.
     let _ = connection.complete_io(&mut stream);
-    let mut fingerprint = recorder
-        .fingerprint
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut fingerprint = recorder.fingerprint.lock().unwrap_or_else(PoisonError::into_inner);
     fingerprint.take()
 }
 
@@ -121,10 +111,7 @@ mod tests {
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_no_client_auth()
-            .with_single_cert(
-                vec![certificate],
-                PrivateKeyDer::Pkcs8(key.serialize_der().into()),
-            )
+            .with_single_cert(vec![certificate], PrivateKeyDer::Pkcs8(key.serialize_der().into()))
             .expect("a pair");
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = listener.local_addr().expect("an address").to_string();

@@ -1,5 +1,5 @@
-//! The endpoints that recently did not respond within the long timeout. An apply observes before every wave, and would
-//! otherwise wait that long for a hung member each time.
+//! The endpoints that recently did not respond within the long timeout. An apply observes before
+//! every wave, and would otherwise wait that long for a hung member each time.
 
 use std::{
     collections::BTreeMap,
@@ -16,9 +16,7 @@ fn since() -> MutexGuard<'static, BTreeMap<String, Instant>> {
 }
 
 pub(super) fn contains(endpoint: &str) -> bool {
-    since()
-        .get(endpoint)
-        .is_some_and(|since| since.elapsed() < REMEMBERED)
+    since().get(endpoint).is_some_and(|since| since.elapsed() < REMEMBERED)
 }
 
 pub(super) fn insert(endpoint: &str) {

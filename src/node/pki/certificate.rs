@@ -34,28 +34,17 @@ pub(crate) fn request(
     // Validate the names before generating a key.
     let params = params(request)?;
     let (key, outcome) = key(root, request, operator)?;
-    let csr_pem = params
-        .serialize_request(&key)
-        .and_then(|csr| csr.pem())
-        .map_err(|error| {
-            Failed::internal(
-                &request.key_path,
-                format!("creating the CSR failed: {error}"),
-            )
-        })?;
-    Ok(CreateCertificateRequestResponse {
-        csr_pem,
-        key: outcome.into(),
-    })
+    let csr_pem = params.serialize_request(&key).and_then(|csr| csr.pem()).map_err(|error| {
+        Failed::internal(&request.key_path, format!("creating the CSR failed: {error}"))
+    })?;
+    Ok(CreateCertificateRequestResponse { csr_pem, key: outcome.into() })
 }
 
 fn params(request: &CreateCertificateRequestRequest) -> Result<CertificateParams, Failed> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     if !request.common_name.is_empty() {
-        params
-            .distinguished_name
-            .push(DnType::CommonName, &request.common_name);
+        params.distinguished_name.push(DnType::CommonName, &request.common_name);
     }
     for name in &request.dns_names {
         let name = name.as_str().try_into().map_err(|error| {
@@ -103,19 +92,11 @@ fn key(
         }
     }
     let key = KeyPair::generate().map_err(|error| {
-        Failed::internal(
-            &request.key_path,
-            format!("generating the private key failed: {error}"),
-        )
+        Failed::internal(&request.key_path, format!("generating the private key failed: {error}"))
     })?;
     let pem = Secret::new(key.serialize_pem());
-    let outcome = ensure::one_file(
-        root,
-        &request.owner,
-        &request.id,
-        &desired(pem.expose()),
-        operator,
-    )?;
+    let outcome =
+        ensure::one_file(root, &request.owner, &request.id, &desired(pem.expose()), operator)?;
     Ok((key, outcome))
 }
 
@@ -129,29 +110,18 @@ pub(crate) fn install(
     check_chain(&request.chain_pem, &key_path).map_err(|why| {
         Failed::invalid(
             &request.path,
-            format!(
-                "the certificate chain for {} was rejected: {why}",
-                request.path
-            ),
+            format!("the certificate chain for {} was rejected: {why}", request.path),
         )
     })?;
     // Otherwise a CA with a wrong clock could lock out all members in one apply.
     let mut leaf = CertificateFact::default();
     x509::describe(&mut leaf, request.chain_pem.as_bytes(), None);
     check_period(&leaf, clock::now_ms()).map_err(|why| {
-        Failed::invalid(
-            &request.path,
-            format!("{} was not written: {why}", request.path),
-        )
-        .hint("Synchronize the clocks of this host and the CA host, and apply again.")
+        Failed::invalid(&request.path, format!("{} was not written: {why}", request.path))
+            .hint("Synchronize the clocks of this host and the CA host, and apply again.")
     })?;
     // A concurrent renewal either finishes first, or waits and then sees this certificate.
-    let _lock = lock::take(
-        root,
-        &lock_name(&request.path),
-        operator,
-        lock::CERTIFICATE_WAIT,
-    )?;
+    let _lock = lock::take(root, &lock_name(&request.path), operator, lock::CERTIFICATE_WAIT)?;
     let desired = DesiredFile {
         path: &request.path,
         user: &request.user,
@@ -164,10 +134,7 @@ pub(crate) fn install(
     };
     let outcome = ensure::one_file(root, &request.owner, &request.id, &desired, operator)?;
     let certificate = Some(x509::fact(root, &request.path, &request.key_path));
-    Ok(InstallCertificateResponse {
-        outcome: outcome.into(),
-        certificate,
-    })
+    Ok(InstallCertificateResponse { outcome: outcome.into(), certificate })
 }
 
 /// The name of the lock that serializes a certificate's renewal and installation.
@@ -213,10 +180,7 @@ pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String
         return Err("it does not match the private key on this host".to_owned());
     }
     for pair in chain.windows(2) {
-        if pair[0]
-            .verify_signature(Some(pair[1].public_key()))
-            .is_err()
-        {
+        if pair[0].verify_signature(Some(pair[1].public_key())).is_err() {
             return Err("a certificate in it is not signed by the next one".to_owned());
         }
     }
@@ -260,18 +224,13 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = params.self_signed(&key).expect("a certificate");
-        Ca {
-            certificate,
-            issuer: Issuer::new(params, key),
-        }
+        Ca { certificate, issuer: Issuer::new(params, key) }
     }
 
     fn sign(host: &TestHost, ca: &Ca) -> String {
         let pem = fs::read_to_string(host.root().at(KEY)).expect("a key");
         let key = KeyPair::from_pem(&pem).expect("a key");
-        let leaf = CertificateParams::default()
-            .signed_by(&key, &ca.issuer)
-            .expect("a leaf");
+        let leaf = CertificateParams::default().signed_by(&key, &ca.issuer).expect("a leaf");
         format!("{}{}", leaf.pem(), ca.certificate.pem())
     }
 
@@ -299,10 +258,7 @@ mod tests {
         let again = request(host.root(), &key_request(&host), "test").expect("again");
         assert_eq!(again.key(), Outcome::NotNeeded);
         assert_eq!(fs::read(&path).expect("a key"), before);
-        assert_eq!(
-            fs::metadata(&path).expect("a key").permissions().mode() & 0o7777,
-            0o400
-        );
+        assert_eq!(fs::metadata(&path).expect("a key").permissions().mode() & 0o7777, 0o400);
         assert!(!again.csr_pem.contains("PRIVATE"));
     }
 
@@ -313,10 +269,7 @@ mod tests {
         let failed = request(host.root(), &key_request(&host), "test").expect_err("unmanaged");
         assert_eq!(failed.0.kind(), crate::proto::failure::Kind::Unmanaged);
         assert_eq!(host.read(KEY), "not ours");
-        let other = CreateCertificateRequestRequest {
-            id: "2".to_owned(),
-            ..key_request(&host)
-        };
+        let other = CreateCertificateRequestRequest { id: "2".to_owned(), ..key_request(&host) };
         assert!(request(host.root(), &other, "test").is_err());
     }
 
@@ -333,10 +286,7 @@ mod tests {
         let again =
             install(host.root(), &chain_request(&host, chain.clone()), "test").expect("good");
         assert_eq!(again.outcome(), Outcome::NotNeeded);
-        let leaf = chain
-            .split_inclusive("-----END CERTIFICATE-----\n")
-            .next()
-            .expect("a leaf");
+        let leaf = chain.split_inclusive("-----END CERTIFICATE-----\n").next().expect("a leaf");
         for bad in [
             String::new(),
             "text".to_owned(),

@@ -38,14 +38,10 @@ pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact 
 
 /// Verifies the signatures of a PEM chain up to a DER root.
 pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
-    let blocks: Vec<Pem> = Pem::iter_from_buffer(chain)
-        .collect::<Result<_, _>>()
-        .map_err(|_| "it is not PEM")?;
-    let der: Vec<&[u8]> = blocks
-        .iter()
-        .map(|block| block.contents.as_slice())
-        .chain([root])
-        .collect();
+    let blocks: Vec<Pem> =
+        Pem::iter_from_buffer(chain).collect::<Result<_, _>>().map_err(|_| "it is not PEM")?;
+    let der: Vec<&[u8]> =
+        blocks.iter().map(|block| block.contents.as_slice()).chain([root]).collect();
     for pair in der.windows(2) {
         if pair[0] == pair[1] || is_same_ca(pair[0], pair[1]) {
             continue;
@@ -55,11 +51,7 @@ pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
             .and_then(|below| Ok((below, above?)))
             .map_err(|_| "it contains a PEM block that is not a certificate")?;
         if below.verify_signature(Some(above.public_key())).is_err() {
-            return Err(format!(
-                "{} is not signed by {}",
-                below.subject(),
-                above.subject()
-            ));
+            return Err(format!("{} is not signed by {}", below.subject(), above.subject()));
         }
     }
     Ok(())
@@ -81,15 +73,8 @@ pub(crate) fn private_key(pem: &str) -> Option<KeyPair> {
 }
 
 pub(crate) fn fact(root: &Root, path: &str, key_path: &str) -> CertificateFact {
-    let mut fact = CertificateFact {
-        path: path.to_owned(),
-        ..CertificateFact::default()
-    };
-    let key = if key_path.is_empty() {
-        None
-    } else {
-        bounded::read(&root.at(key_path)).ok()
-    };
+    let mut fact = CertificateFact { path: path.to_owned(), ..CertificateFact::default() };
+    let key = if key_path.is_empty() { None } else { bounded::read(&root.at(key_path)).ok() };
     let key = key.map(|key| {
         fact.key_present = true;
         fact.key_mode = key.found.mode() & 0o7777;
@@ -126,10 +111,8 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         return;
     };
     fact.fingerprint = digest::bytes(&blocks[0].contents);
-    fact.chain_fingerprint = blocks
-        .last()
-        .map(|last| digest::bytes(&last.contents))
-        .unwrap_or_default();
+    fact.chain_fingerprint =
+        blocks.last().map(|last| digest::bytes(&last.contents)).unwrap_or_default();
     fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
     let above = blocks[1..].iter().filter_map(|block| {
@@ -185,10 +168,7 @@ pub(crate) fn names_of(names: &[GeneralName<'_>]) -> (Vec<String>, Vec<String>, 
 
 /// The first certificate of a PEM text, in DER.
 pub(crate) fn first_in_pem(pem: &str) -> Option<Vec<u8>> {
-    Pem::iter_from_buffer(pem.as_bytes())
-        .next()?
-        .ok()
-        .map(|block| block.contents)
+    Pem::iter_from_buffer(pem.as_bytes()).next()?.ok().map(|block| block.contents)
 }
 
 /// The fingerprint of a PEM certificate, and its expiry in Unix milliseconds.
@@ -196,9 +176,8 @@ pub(crate) fn summary(pem: &str) -> (String, i64) {
     let Some(der) = first_in_pem(pem) else {
         return Default::default();
     };
-    let end = X509Certificate::from_der(&der).map_or(0, |(_, certificate)| {
-        certificate.validity().not_after.timestamp() * 1000
-    });
+    let end = X509Certificate::from_der(&der)
+        .map_or(0, |(_, certificate)| certificate.validity().not_after.timestamp() * 1000);
     (digest::bytes(&der), end)
 }
 

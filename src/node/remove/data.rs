@@ -61,12 +61,9 @@ pub(crate) fn set_aside(
     let new_name = kept.unused(&base_name);
     let aside = kept.private(&new_name)?;
     for name in inside {
-        data.move_entry(&name, &aside, &name)
-            .map_err(|error| failed(&error))?;
+        data.move_entry(&name, &aside, &name).map_err(|error| failed(&error))?;
     }
-    [&aside, &kept, &data]
-        .into_iter()
-        .try_for_each(Tree::sync)?;
+    [&aside, &kept, &data].into_iter().try_for_each(Tree::sync)?;
     aside.change_owner(record::root_ids())?;
     Ok(Some(format!("{path}/{KEPT}/{new_name}")))
 }
@@ -92,9 +89,7 @@ pub(super) fn remove(root: &Root, path: &str, is_created: bool) -> Result<(), Fa
 pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
     let (parent, name) = split(path);
     match Tree::find(&root.at(parent))? {
-        Some(above) => above
-            .remove_if_empty(name.as_ref())
-            .and_then(|()| above.sync()),
+        Some(above) => above.remove_if_empty(name.as_ref()).and_then(|()| above.sync()),
         None => Ok(()),
     }
 }

@@ -30,17 +30,11 @@ fn leave_at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
     let known = ledger.owners.get(owner);
     if known.is_none_or(|known| known.id != id) {
-        let here: Vec<String> = ledger
-            .owners
-            .iter()
-            .map(|(name, owner)| format!("{name} {}", owner.id))
-            .collect();
+        let here: Vec<String> =
+            ledger.owners.iter().map(|(name, owner)| format!("{name} {}", owner.id)).collect();
         return Err(Failed::invalid(
             owner,
-            format!(
-                "{owner} {id} is not on this host, which has: {}",
-                here.join(", ")
-            ),
+            format!("{owner} {id} is not on this host, which has: {}", here.join(", ")),
         ));
     }
     if let Some(known) = known {
@@ -55,18 +49,12 @@ fn leave_at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     };
     let removed = remove(root, &request, OPERATOR)?;
     let kept = removed.kept.iter().map(|path| format!("kept {path}\n"));
-    Ok(format!(
-        "removed {owner} from this host\n{}",
-        kept.collect::<String>()
-    ))
+    Ok(format!("removed {owner} from this host\n{}", kept.collect::<String>()))
 }
 
 /// Refuses to remove a CA that has consumers, because they would not trust a replacement.
 fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
-    let directories = known
-        .items
-        .iter()
-        .filter(|(_, item)| item.kind == ItemKind::Data);
+    let directories = known.items.iter().filter(|(_, item)| item.kind == ItemKind::Data);
     for (directory, _) in directories {
         let consumers = Register::load(&root.at(directory))?.consumers;
         if !consumers.is_empty() {
@@ -77,8 +65,8 @@ fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
                 format!("{owner} has issued certificates to {}", names.join(", ")),
             )
             .hint(format!(
-                "They cannot be renewed without this CA. If all of them now use another CA, delete \
-             {directory}/consumers.json first."
+                "They cannot be renewed without this CA. If all of them now use another CA, \
+                 delete {directory}/consumers.json first."
             )));
         }
     }
@@ -100,15 +88,10 @@ mod tests {
         const OWNER: &str = "etcd_cluster/a";
         const DATA: &str = "/var/lib/etcd/etcd-a-1";
         let host = TestHost::new();
-        let items = vec![
-            directory(DATA, false, true),
-            file("/etc/etcd/a.yaml", "text"),
-        ];
+        let items = vec![directory(DATA, false, true), file("/etc/etcd/a.yaml", "text")];
         put(&host, OWNER, items).expect("created");
         host.write(&format!("{DATA}/member/wal/0"), "data");
-        let id = Ledger::load(host.root()).expect("a ledger").owners[OWNER]
-            .id
-            .clone();
+        let id = Ledger::load(host.root()).expect("a ledger").owners[OWNER].id.clone();
         let refused = leave_at(host.root(), OWNER, "another").expect_err("another id");
         assert!(refused.0.message.contains(&id), "{refused}");
         assert!(host.exists("/etc/etcd/a.yaml"));
@@ -122,9 +105,6 @@ mod tests {
         let output = leave_at(host.root(), OWNER, &id).expect("removed");
         assert!(!host.exists("/etc/etcd/a.yaml"));
         let kept = output.lines().find_map(|line| line.strip_prefix("kept "));
-        assert_eq!(
-            host.read(&format!("{}/member/wal/0", kept.expect("data"))),
-            "data"
-        );
+        assert_eq!(host.read(&format!("{}/member/wal/0", kept.expect("data"))), "data");
     }
 }

@@ -53,20 +53,13 @@ pub(crate) fn remove(
         let outcome = journal::clear(root, &request.owner, &request.id)?;
         let _lock = lock::host(root, operator)?;
         let host_clean = remove_helper_if_unused(root, &Ledger::load(root)?)?;
-        return Ok(RemoveResponse {
-            outcome: outcome.into(),
-            kept: Vec::new(),
-            host_clean,
-        });
+        return Ok(RemoveResponse { outcome: outcome.into(), kept: Vec::new(), host_clean });
     };
     if !request.id.is_empty() && owner.id != request.id {
         return Err(Failed::new(
             Kind::Conflict,
             &request.owner,
-            format!(
-                "{} on this host has a different ID: {}",
-                request.owner, owner.id
-            ),
+            format!("{} on this host has a different ID: {}", request.owner, owner.id),
         ));
     }
     let units: Vec<String> = ledger.units(&request.owner).map(str::to_owned).collect();
@@ -80,11 +73,7 @@ pub(crate) fn remove(
     ledger.save(root)?;
     journal::clear(root, &request.owner, "")?;
     let host_clean = remove_helper_if_unused(root, &ledger)?;
-    Ok(RemoveResponse {
-        outcome: Outcome::Updated.into(),
-        kept,
-        host_clean,
-    })
+    Ok(RemoveResponse { outcome: Outcome::Updated.into(), kept, host_clean })
 }
 
 /// Stops, disables and deletes the owner's own units. Shared units are removed with their last
@@ -101,11 +90,7 @@ fn stop_units(
         .filter(|(_, item)| item.kind == ItemKind::Unit)
         .map(|(path, _)| path)
         .collect();
-    units.retain(|unit| {
-        paths
-            .iter()
-            .any(|path| path.rsplit('/').next() == Some(unit))
-    });
+    units.retain(|unit| paths.iter().any(|path| path.rsplit('/').next() == Some(unit)));
     if units.is_empty() {
         return Ok(());
     }
@@ -117,19 +102,13 @@ fn stop_units(
         let selected = facts.iter().filter(|fact| is_selected(fact));
         selected.map(|fact| fact.name.clone()).collect()
     };
-    unit::disable(&names_where(|fact| {
-        fact.unit_file_state.starts_with("enabled")
-    }))?;
+    unit::disable(&names_where(|fact| fact.unit_file_state.starts_with("enabled")))?;
     // Include inactive services, because a timer may be about to start one. Stop timers first for
     // the same reason.
     let mut known = names_where(|fact| fact.load_state == "loaded" || unit::is_up(fact));
     known.sort_by_key(|name| has_extension(name, "service"));
     let is_server = !owner.ports.is_empty();
-    let timeout = if is_server || is_data_deleted {
-        KILL_AFTER
-    } else {
-        STOP_TIMEOUT
-    };
+    let timeout = if is_server || is_data_deleted { KILL_AFTER } else { STOP_TIMEOUT };
     // Queue the jobs first, so that a busy systemd does not use up the timeout.
     unit::for_all(&["stop", "--no-block"], &known, STOP_TIMEOUT)?;
     known.retain(|name| has_extension(name, "service"));
@@ -165,16 +144,10 @@ fn remove_wants(root: &Root, unit_path: &str) {
     let Some((directory, name)) = unit_path.rsplit_once('/') else {
         return;
     };
-    for entry in fs::read_dir(root.at(directory))
-        .into_iter()
-        .flatten()
-        .flatten()
-    {
+    for entry in fs::read_dir(root.at(directory)).into_iter().flatten().flatten() {
         let link = entry.path().join(name);
-        let is_wants = entry
-            .path()
-            .extension()
-            .is_some_and(|end| end == "wants" || end == "requires");
+        let is_wants =
+            entry.path().extension().is_some_and(|end| end == "wants" || end == "requires");
         if is_wants && fs::read_link(&link).is_ok_and(|target| target == Path::new(unit_path)) {
             let _ = fs::remove_file(&link);
             // Also remove the directory if systemd created it only for this link.
@@ -239,11 +212,7 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
     unused.sort();
     let mut units_changed = false;
     for (_, _, key) in unused {
-        let Some(shared) = ledger
-            .shared
-            .remove(&key)
-            .filter(|shared| shared.is_created)
-        else {
+        let Some(shared) = ledger.shared.remove(&key).filter(|shared| shared.is_created) else {
             continue;
         };
         let place = root.at(&key);
@@ -263,11 +232,7 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
         }
     }
     repair_links(root, ledger)?;
-    if units_changed {
-        unit::reload()
-    } else {
-        Ok(())
-    }
+    if units_changed { unit::reload() } else { Ok(()) }
 }
 
 /// Repoints shared links such as /opt/bin/etcdctl whose target was removed to the newest remaining
@@ -275,9 +240,7 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
 fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
     let of_kind = |kind| {
         let shared = ledger.shared.iter();
-        shared
-            .filter(move |(_, shared)| shared.kind == kind)
-            .map(|(path, _)| path)
+        shared.filter(move |(_, shared)| shared.kind == kind).map(|(path, _)| path)
     };
     for path in of_kind(SharedKind::Link) {
         let place = root.at(path);

@@ -27,12 +27,8 @@ fn create_owner(host: &TestHost, owner: &str) {
 }
 
 fn remove_owner(host: &TestHost, owner: &str, delete_data: bool) -> RemoveResponse {
-    let request = RemoveRequest {
-        owner: owner.to_owned(),
-        id: String::new(),
-        delete_data,
-        now_ms: NOW_MS,
-    };
+    let request =
+        RemoveRequest { owner: owner.to_owned(), id: String::new(), delete_data, now_ms: NOW_MS };
     remove(host.root(), &request, "test").expect("removed")
 }
 
@@ -40,12 +36,7 @@ fn remove_owner(host: &TestHost, owner: &str, delete_data: bool) -> RemoveRespon
 fn all(host: &TestHost) -> Vec<String> {
     fn walk(path: &Path, base: &Path, found: &mut Vec<String>) {
         for entry in fs::read_dir(path).expect("a directory").flatten() {
-            let name = entry
-                .path()
-                .strip_prefix(base)
-                .expect("below")
-                .display()
-                .to_string();
+            let name = entry.path().strip_prefix(base).expect("below").display().to_string();
             found.push(name);
             if entry.path().is_dir() {
                 walk(&entry.path(), base, found);
@@ -78,10 +69,7 @@ fn removing_the_last_owner_leaves_the_host_clean() {
     assert!(last.host_clean);
     assert_eq!(all(&host), Vec::<String>::new(), "nothing is left");
     let again = remove_owner(&host, B, true);
-    assert_eq!(
-        (again.outcome(), again.host_clean),
-        (Outcome::NotNeeded, true)
-    );
+    assert_eq!((again.outcome(), again.host_clean), (Outcome::NotNeeded, true));
 }
 
 #[test]
@@ -90,24 +78,15 @@ fn data_is_moved_aside_unless_deletion_is_requested() {
     create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "data");
     let response = remove_owner(&host, A, false);
-    assert_eq!(
-        response.kept,
-        ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z"]
-    );
+    assert_eq!(response.kept, ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z"]);
     assert!(response.host_clean);
-    assert_eq!(
-        host.read(&format!("{}/member/snap/db", response.kept[0])),
-        "data"
-    );
+    assert_eq!(host.read(&format!("{}/member/snap/db", response.kept[0])), "data");
     assert!(!host.exists("/etc/etcd") && !host.exists("/var/lib/etcd-node"));
     // Repeat within the same second.
     create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "newer");
     let response = remove_owner(&host, A, false);
-    assert_eq!(
-        response.kept,
-        ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z-2"]
-    );
+    assert_eq!(response.kept, ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z-2"]);
 }
 
 #[test]
@@ -149,11 +128,8 @@ fn unmanaged_files_in_a_managed_directory_are_kept() {
 fn a_different_id_removes_nothing() {
     let host = TestHost::new();
     create_owner(&host, A);
-    let request = RemoveRequest {
-        owner: A.to_owned(),
-        id: "another".to_owned(),
-        ..RemoveRequest::default()
-    };
+    let request =
+        RemoveRequest { owner: A.to_owned(), id: "another".to_owned(), ..RemoveRequest::default() };
     let failed = remove(host.root(), &request, "test").expect_err("a different ID");
     assert_eq!(failed.0.kind(), Kind::Conflict);
     assert!(host.exists("/etc/etcd/a.yaml"));
@@ -163,11 +139,7 @@ fn a_different_id_removes_nothing() {
 fn another_owners_unfinished_creation_keeps_the_helper_installed() {
     let host = TestHost::new();
     create_owner(&host, A);
-    let entry = JournalEntry {
-        owner: B.to_owned(),
-        id: "2".to_owned(),
-        ..JournalEntry::default()
-    };
+    let entry = JournalEntry { owner: B.to_owned(), id: "2".to_owned(), ..JournalEntry::default() };
     journal::write(host.root(), entry).expect("written");
     assert!(!remove_owner(&host, A, true).host_clean);
     assert_eq!(journal::all(host.root()).expect("one").len(), 1);
@@ -185,21 +157,11 @@ fn a_shared_link_moves_to_the_newest_remaining_version() {
         let home = format!("/opt/etcd/{version}");
         host.write(&format!("{home}/etcdctl"), version);
         ledger.share(host.root(), owner, &home, SharedKind::Binaries, None);
-        ledger.share(
-            host.root(),
-            owner,
-            "/opt/bin/etcdctl",
-            SharedKind::Link,
-            None,
-        );
+        ledger.share(host.root(), owner, "/opt/bin/etcdctl", SharedKind::Link, None);
     }
     ledger.save(host.root()).expect("saved");
     fs::create_dir_all(host.root().at("/opt/bin")).expect("a directory");
-    atomic::link(
-        &host.root().at("/opt/bin/etcdctl"),
-        "/opt/etcd/3.6.16/etcdctl",
-    )
-    .expect("a link");
+    atomic::link(&host.root().at("/opt/bin/etcdctl"), "/opt/etcd/3.6.16/etcdctl").expect("a link");
     fs::remove_dir_all(host.root().at("/opt/etcd/3.6.16")).expect("gone");
     remove_owner(&host, B, true);
     let target = fs::read_link(host.root().at("/opt/bin/etcdctl")).expect("a link");
@@ -231,10 +193,7 @@ fn data_is_not_moved_through_a_planted_link() {
     host.write(&format!("{DATA}/member/snap/db"), "data");
     replace_with_link(&host, "/var/lib/etcd/deleted");
     let failed = refused(&host, false);
-    assert!(
-        failed.0.message.contains("/var/lib/etcd/deleted"),
-        "{failed}"
-    );
+    assert!(failed.0.message.contains("/var/lib/etcd/deleted"), "{failed}");
     let theirs = fs::read_dir(host.root().at("/srv/theirs")).expect("theirs");
     assert_eq!(theirs.count(), 1, "nothing was moved there");
     assert!(host.exists(&format!("{DATA}/member/snap/db")));

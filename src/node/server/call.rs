@@ -21,20 +21,11 @@ impl Call {
             .and_then(|value| value.to_str().ok())
             .unwrap_or("unknown")
             .to_owned();
-        Self {
-            name,
-            operator,
-            owner: String::new(),
-            subject: String::new(),
-        }
+        Self { name, operator, owner: String::new(), subject: String::new() }
     }
 
     pub(super) fn of(self, owner: &str, subject: &str) -> Self {
-        Self {
-            owner: owner.to_owned(),
-            subject: subject.to_owned(),
-            ..self
-        }
+        Self { owner: owner.to_owned(), subject: subject.to_owned(), ..self }
     }
 
     pub(super) fn log<T: Summary>(&self, root: &Root, result: &Result<T, Failed>) {
@@ -43,21 +34,10 @@ impl Call {
             Err(failed) => Some(format!("failed: {failed}")),
         };
         if let Some(outcome) = outcome {
-            let Self {
-                name,
-                operator,
-                owner,
-                subject,
-            } = self;
+            let Self { name, operator, owner, subject } = self;
             audit_log::add(
                 root,
-                &audit_log::Line {
-                    operator,
-                    call: name,
-                    owner,
-                    subject,
-                    outcome: &outcome,
-                },
+                &audit_log::Line { operator, call: name, owner, subject, outcome: &outcome },
             );
         }
     }

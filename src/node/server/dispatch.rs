@@ -31,9 +31,7 @@ impl Node for Service {
     ) -> Answer<wire::ObserveResponse> {
         let (root, request) = (self.root.clone(), request.into_inner());
         let task = tokio::spawn(async move { observe::observe(&root, request).await });
-        Ok(Response::new(
-            task.await.map_err(|error| panicked("Observe", error))??,
-        ))
+        Ok(Response::new(task.await.map_err(|error| panicked("Observe", error))??))
     }
 
     async fn lock(&self, request: Request<wire::LockRequest>) -> Answer<wire::LockResponse> {
@@ -51,10 +49,7 @@ impl Node for Service {
         let request = request.into_inner();
         let labels: Vec<&str> = request.items.iter().map(ensure::label).collect();
         let call = call.of(&request.owner, &labels.join(" "));
-        self.change(call, move |root, operator| {
-            ensure::ensure(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| ensure::ensure(root, &request, operator)).await
     }
 
     async fn install(
@@ -69,9 +64,7 @@ impl Node for Service {
         request: Request<wire::ShareHelperRequest>,
     ) -> Answer<wire::ShareHelperResponse> {
         let shared = install::transfer::share_helper(&request.into_inner().address).await?;
-        Ok(Response::new(wire::ShareHelperResponse {
-            shared: Some(shared),
-        }))
+        Ok(Response::new(wire::ShareHelperResponse { shared: Some(shared) }))
     }
 
     async fn control_unit(
@@ -80,29 +73,17 @@ impl Node for Service {
     ) -> Answer<wire::ControlUnitResponse> {
         let call = Call::new("ControlUnit", &request);
         let request = request.into_inner();
-        let subject = format!(
-            "{} {}",
-            request.verb().as_str_name().to_lowercase(),
-            request.unit
-        );
+        let subject = format!("{} {}", request.verb().as_str_name().to_lowercase(), request.unit);
         let call = call.of(&request.owner, &subject);
-        self.change(call, move |root, _| unit::control(root, &request))
-            .await
+        self.change(call, move |root, _| unit::control(root, &request)).await
     }
 
     async fn remove(&self, request: Request<wire::RemoveRequest>) -> Answer<wire::RemoveResponse> {
         let call = Call::new("Remove", &request);
         let request = request.into_inner();
-        let subject = if request.delete_data {
-            "deleting its data"
-        } else {
-            "keeping its data"
-        };
+        let subject = if request.delete_data { "deleting its data" } else { "keeping its data" };
         let call = call.of(&request.owner, subject);
-        self.change(call, move |root, operator| {
-            remove::remove(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| remove::remove(root, &request, operator)).await
     }
 
     async fn create_certificate_request(
@@ -112,10 +93,8 @@ impl Node for Service {
         let call = Call::new("CreateCertificateRequest", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.key_path);
-        self.change(call, move |root, operator| {
-            certificate::request(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| certificate::request(root, &request, operator))
+            .await
     }
 
     async fn install_certificate(
@@ -125,10 +104,8 @@ impl Node for Service {
         let call = Call::new("InstallCertificate", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, operator| {
-            certificate::install(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| certificate::install(root, &request, operator))
+            .await
     }
 
     async fn initialise_ca(
@@ -138,21 +115,14 @@ impl Node for Service {
         let call = Call::new("InitialiseCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.directory);
-        self.change(call, move |root, operator| {
-            ca::initialise(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| ca::initialise(root, &request, operator)).await
     }
 
     async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
         let call = Call::new("Sign", &request);
         let request = request.into_inner();
         let call = call.of(&request.ca_directory, &request.common_name);
-        self.change_async(
-            call,
-            |root, _| async move { ca::sign(&root, request).await },
-        )
-        .await
+        self.change_async(call, |root, _| async move { ca::sign(&root, request).await }).await
     }
 
     async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
@@ -164,8 +134,7 @@ impl Node for Service {
         let call = Call::new("SealCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.ca_directory, &request.recipient);
-        self.change(call, move |root, _| ca::seal(root, &request))
-            .await
+        self.change(call, move |root, _| ca::seal(root, &request)).await
     }
 
     async fn seal_token_key(
@@ -175,8 +144,7 @@ impl Node for Service {
         let call = Call::new("SealTokenKey", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.recipient);
-        self.change(call, move |root, _| ensure::seal_token_key(root, &request))
-            .await
+        self.change(call, move |root, _| ensure::seal_token_key(root, &request)).await
     }
 
     async fn place_ca(
@@ -186,10 +154,7 @@ impl Node for Service {
         let call = Call::new("PlaceCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.ca_directory);
-        self.change(call, move |root, operator| {
-            ca::place(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| ca::place(root, &request, operator)).await
     }
 
     async fn enter_consumer(
@@ -257,9 +222,10 @@ impl Node for Service {
         let call = Call::new("AddLearner", &request);
         let request = request.into_inner();
         let call = call.of("", &request.peer_urls.join(","));
-        self.change_async(call, |root, _| async move {
-            membership::add_learner(&root, &request).await
-        })
+        self.change_async(
+            call,
+            |root, _| async move { membership::add_learner(&root, &request).await },
+        )
         .await
     }
 
@@ -339,9 +305,10 @@ impl Node for Service {
     ) -> Answer<wire::CompactResponse> {
         let call = Call::new("Compact", &request);
         let request = request.into_inner();
-        self.change_async(call, |root, _| async move {
-            maintenance::compact(&root, &request).await
-        })
+        self.change_async(
+            call,
+            |root, _| async move { maintenance::compact(&root, &request).await },
+        )
         .await
     }
 
@@ -349,9 +316,7 @@ impl Node for Service {
         &self,
         request: Request<wire::ReadRbacRequest>,
     ) -> Answer<wire::ReadRbacResponse> {
-        Ok(Response::new(
-            rbac::read(&self.root, &request.into_inner()).await?,
-        ))
+        Ok(Response::new(rbac::read(&self.root, &request.into_inner()).await?))
     }
 
     async fn change_rbac(
@@ -360,20 +325,14 @@ impl Node for Service {
     ) -> Answer<wire::MemberResponse> {
         let call = Call::new("ChangeRbac", &request);
         let request = request.into_inner();
-        let endpoint = request
-            .etcd
-            .as_ref()
-            .map_or("", |etcd| etcd.endpoint.as_str());
+        let endpoint = request.etcd.as_ref().map_or("", |etcd| etcd.endpoint.as_str());
         let subject = [
             endpoint,
             request.action().as_str_name(),
             request.user.as_str(),
             request.role.as_str(),
         ];
-        let subject: Vec<&str> = subject
-            .into_iter()
-            .filter(|part| !part.is_empty())
-            .collect();
+        let subject: Vec<&str> = subject.into_iter().filter(|part| !part.is_empty()).collect();
         let call = call.of("", &subject.join(" "));
         self.change_async(call, |root, _| async move {
             Box::pin(rbac::change(&root, &request)).await?;
@@ -389,9 +348,7 @@ impl Node for Service {
     ) -> Answer<wire::FindV2ContentResponse> {
         let (root, request) = (self.root.clone(), request.into_inner());
         let found = tokio::task::spawn_blocking(move || v2_store::find(&root, &request)).await;
-        Ok(Response::new(found.map_err(|error| {
-            Failed::internal("FindV2Content", error)
-        })??))
+        Ok(Response::new(found.map_err(|error| Failed::internal("FindV2Content", error))??))
     }
 
     async fn set_data_aside(
@@ -415,10 +372,7 @@ impl Node for Service {
         let call = Call::new("TakeOver", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.unit);
-        self.change(call, move |root, operator| {
-            takeover::take_over(root, &request, operator)
-        })
-        .await
+        self.change(call, move |root, operator| takeover::take_over(root, &request, operator)).await
     }
 
     async fn retire_ca(
@@ -442,10 +396,8 @@ impl Node for Service {
         let call = Call::new("RetireJob", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.job);
-        self.change(call, move |root, operator| {
-            takeover::retire_job(root, &request.job, operator)
-        })
-        .await
+        self.change(call, move |root, operator| takeover::retire_job(root, &request.job, operator))
+            .await
     }
 
     type ReadSnapshotStream = backup::Stream;
@@ -466,9 +418,10 @@ impl Node for Service {
     async fn back_up(&self, request: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
         let call = Call::new("BackUp", &request);
         let request = request.into_inner();
-        self.change_async(call, |root, _| async move {
-            Box::pin(backup::once(&root, &request)).await
-        })
+        self.change_async(
+            call,
+            |root, _| async move { Box::pin(backup::once(&root, &request)).await },
+        )
         .await
     }
 
@@ -479,20 +432,14 @@ impl Node for Service {
         let call = Call::new("RunBackupSchedule", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.schedule);
-        self.change(call, move |root, _| {
-            backup::run_now(root, &request.schedule)
-        })
-        .await
+        self.change(call, move |root, _| backup::run_now(root, &request.schedule)).await
     }
 
     async fn read_rules(
         &self,
         request: Request<wire::ReadRulesRequest>,
     ) -> Answer<wire::ReadRulesResponse> {
-        Ok(Response::new(backup::read_rules(
-            &self.root,
-            request.get_ref(),
-        )?))
+        Ok(Response::new(backup::read_rules(&self.root, request.get_ref())?))
     }
 
     async fn save_access(
@@ -500,11 +447,7 @@ impl Node for Service {
         request: Request<wire::SaveAccessRequest>,
     ) -> Answer<wire::SaveAccessResponse> {
         Ok(Response::new(
-            Box::pin(backup::save_access(
-                &self.root,
-                &request.get_ref().cluster_id,
-            ))
-            .await?,
+            Box::pin(backup::save_access(&self.root, &request.get_ref().cluster_id)).await?,
         ))
     }
 
@@ -554,9 +497,8 @@ impl Node for Service {
         let header = request.header.clone().unwrap_or_default();
         let call = call.of(&header.owner, &header.path);
         let (chunks, feeding) = download::start(request).await?;
-        let staging = self.change(call, move |root, operator| {
-            restore::stage(root, &header, chunks, operator)
-        });
+        let staging = self
+            .change(call, move |root, operator| restore::stage(root, &header, chunks, operator));
         let (fed, staged) = tokio::join!(feeding, staging);
         fed?;
         staged
@@ -569,8 +511,7 @@ impl Node for Service {
         let call = Call::new("RestoreData", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, _| restore_data::restore(root, &request))
-            .await
+        self.change(call, move |root, _| restore_data::restore(root, &request)).await
     }
 
     async fn probe_engine(
@@ -579,10 +520,7 @@ impl Node for Service {
     ) -> Answer<wire::ProbeEngineResponse> {
         let (root, request) = (self.root.clone(), request.into_inner());
         let task = tokio::task::spawn_blocking(move || imager::probe(&root, &request.engine));
-        Ok(Response::new(
-            task.await
-                .map_err(|error| panicked("ProbeEngine", error))??,
-        ))
+        Ok(Response::new(task.await.map_err(|error| panicked("ProbeEngine", error))??))
     }
 
     async fn build_image(

@@ -25,10 +25,7 @@ impl InFlight {
     pub(crate) fn begin(&self, owner: &str) -> Guard {
         let count = |running: &mut Running| *running.entry(owner.to_owned()).or_default() += 1;
         self.0.send_modify(count);
-        Guard {
-            running: self.0.clone(),
-            owner: owner.to_owned(),
-        }
+        Guard { running: self.0.clone(), owner: owner.to_owned() }
     }
 
     /// Whether a call is running for `owner`.

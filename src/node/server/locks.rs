@@ -11,12 +11,7 @@ use crate::{
 
 pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool, Failed> {
     let (root, held) = (service.root.clone(), service.held_locks());
-    let LockRequest {
-        name,
-        holder,
-        wait_ms,
-        token,
-    } = request;
+    let LockRequest { name, holder, wait_ms, token } = request;
     let task = tokio::task::spawn_blocking(move || {
         let wait = Duration::from_millis(wait_ms.into());
         held.take(&root, &name, &holder, &token, wait)
@@ -25,11 +20,7 @@ pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool
 }
 
 pub(super) async fn unlock(service: &Service, request: UnlockRequest) -> Result<(), Failed> {
-    let (root, held, in_flight) = (
-        service.root.clone(),
-        service.held_locks(),
-        service.in_flight(),
-    );
+    let (root, held, in_flight) = (service.root.clone(), service.held_locks(), service.in_flight());
     let UnlockRequest { name, token } = request;
     if in_flight.is_running(&name) {
         // The caller stopped waiting for a call that is still running. Keep the lock until it ends,

@@ -52,13 +52,7 @@ pub async fn serve(nonce: &str) -> io::Result<()> {
             _ = terminate.recv() => {}
         }
     };
-    serve_connection(
-        Connection::open()?,
-        Service::new(Root::host()),
-        nonce,
-        ended,
-    )
-    .await
+    serve_connection(Connection::open()?, Service::new(Root::host()), nonce, ended).await
 }
 
 /// Serves one connection until it closes or `ended` completes.
@@ -115,13 +109,7 @@ mod tests {
         let root = Root::below(directory.path());
         let connection = Connection::over(Box::new(input), Box::new(output));
         let server = tokio::spawn(async move {
-            serve_connection(
-                connection,
-                Service::new(root),
-                "n0nce",
-                std::future::pending(),
-            )
-            .await
+            serve_connection(connection, Service::new(root), "n0nce", std::future::pending()).await
         });
         let mut ours = BufReader::new(ours);
         let mut line = String::new();
@@ -129,10 +117,7 @@ mod tests {
         assert_eq!(line, format!("ETCD-NODE-READY n0nce {}\n", record::VERSION));
         drop(ours);
         let ended = tokio::time::timeout(Duration::from_secs(10), server).await;
-        ended
-            .expect("in time")
-            .expect("no panic")
-            .expect("a good end");
+        ended.expect("in time").expect("no panic").expect("a good end");
     }
 
     #[tokio::test]
@@ -154,10 +139,7 @@ mod tests {
         let mut line = String::new();
         ours.read_line(&mut line).await.expect("a line");
         drop(ours);
-        closed
-            .wait_for(|closed| *closed)
-            .await
-            .expect("the end is seen");
+        closed.wait_for(|closed| *closed).await.expect("the end is seen");
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
@@ -171,10 +153,7 @@ mod tests {
     #[tokio::test]
     async fn rejects_an_invalid_nonce() {
         for nonce in ["", "a b", "a\nb"] {
-            assert_eq!(
-                serve(nonce).await.expect_err(nonce).kind(),
-                io::ErrorKind::InvalidInput
-            );
+            assert_eq!(serve(nonce).await.expect_err(nonce).kind(), io::ErrorKind::InvalidInput);
         }
     }
 }

@@ -25,11 +25,7 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) fn new(root: Root) -> Self {
-        Self {
-            root,
-            held: Arc::default(),
-            in_flight: InFlight::new(),
-        }
+        Self { root, held: Arc::default(), in_flight: InFlight::new() }
     }
 
     pub(crate) fn in_flight(&self) -> InFlight {
@@ -47,20 +43,14 @@ impl Service {
         call: Call,
         work: impl FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
     ) -> Answer<T> {
-        let (root, guard, name) = (
-            self.root.clone(),
-            self.in_flight.begin(&call.owner),
-            call.name,
-        );
+        let (root, guard, name) = (self.root.clone(), self.in_flight.begin(&call.owner), call.name);
         let task = tokio::task::spawn_blocking(move || {
             let _guard = guard;
             let result = work(&root, &call.operator);
             call.log(&root, &result);
             result
         });
-        Ok(Response::new(
-            task.await.map_err(|error| panicked(name, error))??,
-        ))
+        Ok(Response::new(task.await.map_err(|error| panicked(name, error))??))
     }
 
     /// Like [`Self::change`], for calls that wait on the network.
@@ -72,20 +62,14 @@ impl Service {
     where
         F: Future<Output = Result<T, Failed>> + Send + 'static,
     {
-        let (root, guard, name) = (
-            self.root.clone(),
-            self.in_flight.begin(&call.owner),
-            call.name,
-        );
+        let (root, guard, name) = (self.root.clone(), self.in_flight.begin(&call.owner), call.name);
         let task = tokio::spawn(async move {
             let _guard = guard;
             let result = work(root.clone(), call.operator.clone()).await;
             call.log(&root, &result);
             result
         });
-        Ok(Response::new(
-            task.await.map_err(|error| panicked(name, error))??,
-        ))
+        Ok(Response::new(task.await.map_err(|error| panicked(name, error))??))
     }
 }
 
@@ -141,9 +125,7 @@ mod tests {
         call.abort();
         assert!(call.await.expect_err("the caller is gone").is_cancelled());
         proceed.send(()).expect("it waits");
-        tokio::time::timeout(Duration::from_secs(10), in_flight.idle())
-            .await
-            .expect("finished");
+        tokio::time::timeout(Duration::from_secs(10), in_flight.idle()).await.expect("finished");
         assert!(host.exists("/done"));
     }
 }

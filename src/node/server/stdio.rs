@@ -79,20 +79,12 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn open() -> io::Result<Self> {
-        Ok(Self {
-            input: input()?,
-            output: output()?,
-            closed: watch::Sender::new(false),
-        })
+        Ok(Self { input: input()?, output: output()?, closed: watch::Sender::new(false) })
     }
 
     #[cfg(test)]
     pub(crate) fn over(input: Input, output: Output) -> Self {
-        Self {
-            input,
-            output,
-            closed: watch::Sender::new(false),
-        }
+        Self { input, output, closed: watch::Sender::new(false) }
     }
 
     /// Becomes true when either side closes the connection.

@@ -103,11 +103,8 @@ impl Summary for Built {
 
 impl Summary for EnsureResponse {
     fn summary(&self) -> Option<String> {
-        let count = |expected: Outcome| {
-            self.outcomes()
-                .filter(|outcome| *outcome == expected)
-                .count()
-        };
+        let count =
+            |expected: Outcome| self.outcomes().filter(|outcome| *outcome == expected).count();
         let (added, updated) = (count(Outcome::Added), count(Outcome::Updated));
         (added + updated > 0).then(|| format!("{added} added, {updated} updated"))
     }

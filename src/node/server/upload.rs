@@ -52,9 +52,7 @@ pub(super) async fn stage_snapshot(
         _ => None,
     };
     with_chunks(stream, chunk, |chunks| {
-        service.change(call, move |root, operator| {
-            restore::stage(root, &header, chunks, operator)
-        })
+        service.change(call, move |root, operator| restore::stage(root, &header, chunks, operator))
     })
     .await
 }

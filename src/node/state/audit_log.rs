@@ -44,11 +44,7 @@ pub(crate) fn add(root: &Root, line: &Line<'_>) {
 
 /// Like [`add`], for operations that must not happen without a record.
 pub(crate) fn try_add(root: &Root, line: &Line<'_>) -> io::Result<()> {
-    let stamped = Stamped {
-        format: 1,
-        time: rfc3339(clock::now_ms()),
-        line,
-    };
+    let stamped = Stamped { format: 1, time: rfc3339(clock::now_ms()), line };
     let mut text = serde_json::to_string(&stamped).expect("plain data serializes to JSON");
     text.push('\n');
     // A single `O_APPEND` write keeps the lines of concurrent helpers from interleaving (open(2)).
@@ -85,10 +81,7 @@ pub(crate) fn last(root: &Root, lines: u32) -> Vec<String> {
     let complete = text.lines().skip(usize::from(start > 0));
     let complete: Vec<&str> = complete.collect();
     let first = complete.len().saturating_sub(lines);
-    complete[first..]
-        .iter()
-        .map(|line| (*line).to_owned())
-        .collect()
+    complete[first..].iter().map(|line| (*line).to_owned()).collect()
 }
 
 #[cfg(test)]

@@ -31,8 +31,7 @@ struct Entry {
 
 fn path(root: &Root, owner: &str) -> PathBuf {
     // Replace the slash with a character that no owner name contains.
-    root.at(DIRECTORY)
-        .join(format!("{}.json", owner.replace('/', "@")))
+    root.at(DIRECTORY).join(format!("{}.json", owner.replace('/', "@")))
 }
 
 /// Writes an owner's entry. Fails if an entry with a different ID exists.
@@ -55,14 +54,7 @@ pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
         )
         .hint("Apply the same configuration again to finish it."));
     }
-    let JournalEntry {
-        owner,
-        id,
-        fingerprint,
-        by,
-        started_ms,
-        phase,
-    } = entry;
+    let JournalEntry { owner, id, fingerprint, by, started_ms, phase } = entry;
     let written_by = record::VERSION.to_owned();
     let started_ms = match started_ms {
         0 => clock::now_ms(),
@@ -70,16 +62,7 @@ pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
     };
     record::write(
         &path,
-        &Entry {
-            format: FORMAT,
-            written_by,
-            owner,
-            id,
-            fingerprint,
-            by,
-            started_ms,
-            phase,
-        },
+        &Entry { format: FORMAT, written_by, owner, id, fingerprint, by, started_ms, phase },
     )
 }
 
@@ -106,31 +89,12 @@ pub(crate) fn all(root: &Root) -> Result<Vec<JournalEntry>, Failed> {
     };
     let mut found = Vec::new();
     for path in entries.flatten().map(|entry| entry.path()) {
-        let complete = path
-            .extension()
-            .is_some_and(|extension| extension == "json");
-        if let Some(entry) = complete
-            .then(|| record::read::<Entry>(&path, FORMAT))
-            .transpose()?
-            .flatten()
+        let complete = path.extension().is_some_and(|extension| extension == "json");
+        if let Some(entry) =
+            complete.then(|| record::read::<Entry>(&path, FORMAT)).transpose()?.flatten()
         {
-            let Entry {
-                owner,
-                id,
-                fingerprint,
-                by,
-                started_ms,
-                phase,
-                ..
-            } = entry;
-            found.push(JournalEntry {
-                owner,
-                id,
-                fingerprint,
-                by,
-                started_ms,
-                phase,
-            });
+            let Entry { owner, id, fingerprint, by, started_ms, phase, .. } = entry;
+            found.push(JournalEntry { owner, id, fingerprint, by, started_ms, phase });
         }
     }
     found.sort_by(|left, right| left.owner.cmp(&right.owner));
@@ -160,10 +124,7 @@ mod tests {
         write(&root, entry("etcd_cluster/k8s", "1")).expect("written");
         write(
             &root,
-            JournalEntry {
-                phase: "started".to_owned(),
-                ..entry("etcd_cluster/k8s", "1")
-            },
+            JournalEntry { phase: "started".to_owned(), ..entry("etcd_cluster/k8s", "1") },
         )
         .expect("the next phase");
         write(&root, entry("etcd_cluster/b", "2")).expect("another owner");
@@ -180,10 +141,7 @@ mod tests {
             clear(&root, "etcd_cluster/k8s", "3").expect("a different ID"),
             Outcome::NotNeeded
         );
-        assert_eq!(
-            clear(&root, "etcd_cluster/k8s", "1").expect("his"),
-            Outcome::Updated
-        );
+        assert_eq!(clear(&root, "etcd_cluster/k8s", "1").expect("his"), Outcome::Updated);
         assert_eq!(all(&root).expect("one").len(), 1);
     }
 

@@ -188,28 +188,19 @@ impl Ledger {
     pub(crate) fn owner_mut(&mut self, owner: &str, id: &str) -> Result<&mut Owner, Failed> {
         check_owner(owner)?;
         if id.is_empty() {
-            return Err(Failed::invalid(
-                owner,
-                format!("{owner} has no ID in the request"),
-            ));
+            return Err(Failed::invalid(owner, format!("{owner} has no ID in the request")));
         }
         let entry = self
             .owners
             .entry(owner.to_owned())
-            .or_insert_with(|| Owner {
-                id: id.to_owned(),
-                ..Owner::default()
-            });
+            .or_insert_with(|| Owner { id: id.to_owned(), ..Owner::default() });
         if entry.id == id {
             return Ok(entry);
         }
         Err(Failed::new(
             Kind::Conflict,
             owner,
-            format!(
-                "{owner} already exists on this host, with the ID {}",
-                entry.id
-            ),
+            format!("{owner} already exists on this host, with the ID {}", entry.id),
         )
         .hint("Import it, or choose another name."))
     }
@@ -218,11 +209,7 @@ impl Ledger {
         if self.shared.contains_key(path) {
             return Ownership::Shared;
         }
-        match self
-            .owners
-            .iter()
-            .find(|(_, entry)| entry.items.contains_key(path))
-        {
+        match self.owners.iter().find(|(_, entry)| entry.items.contains_key(path)) {
             Some((name, _)) if name == owner => Ownership::Own,
             Some((name, _)) => Ownership::Other(name),
             None => Ownership::Unknown,
@@ -348,10 +335,7 @@ impl Ledger {
     fn track_parents(&mut self, root: &Root, owner: &str, path: &str) {
         for parent in parents(path) {
             if self.shared.contains_key(parent) || !exists(&root.at(parent)) {
-                let inside = self
-                    .owners
-                    .values()
-                    .any(|entry| entry.items.contains_key(parent));
+                let inside = self.owners.values().any(|entry| entry.items.contains_key(parent));
                 if !inside {
                     self.add_owner(owner, parent, SharedKind::Directory, true);
                 }
@@ -365,10 +349,8 @@ impl Ledger {
             if let Some(sha256) = shared.pending.take() {
                 shared.sha256 = sha256;
             }
-        } else if let Some(item) = self
-            .owners
-            .get_mut(owner)
-            .and_then(|entry| entry.items.get_mut(path))
+        } else if let Some(item) =
+            self.owners.get_mut(owner).and_then(|entry| entry.items.get_mut(path))
             && let Some(sha256) = item.pending.take()
         {
             item.sha256 = sha256;
@@ -413,9 +395,7 @@ pub(crate) fn is_secret(path: &str) -> bool {
 
 /// Whether the last part of a path or name ends with `.extension`.
 pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
-    Path::new(path)
-        .extension()
-        .is_some_and(|found| found == extension)
+    Path::new(path).extension().is_some_and(|found| found == extension)
 }
 
 /// Validates an owner name, which has the form `TYPE/NAME`.

@@ -76,10 +76,7 @@ impl Held {
     /// Releases a lock if this token holds it.
     pub(crate) fn release(&self, name: &str, token: &str) {
         if self.has(name, token) {
-            self.0
-                .lock()
-                .expect("the mutex is not poisoned")
-                .remove(name);
+            self.0.lock().expect("the mutex is not poisoned").remove(name);
         }
     }
 }
@@ -93,10 +90,7 @@ pub(crate) fn host(root: &Root, operator: &str) -> Result<Lock, Failed> {
 pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Result<Lock, Failed> {
     let plain = |character: char| character.is_ascii_alphanumeric() || "-_./".contains(character);
     if name.is_empty() || name.len() > 200 || !name.chars().all(plain) {
-        return Err(Failed::invalid(
-            name,
-            format!("{name:?} is not a valid lock name"),
-        ));
+        return Err(Failed::invalid(name, format!("{name:?} is not a valid lock name")));
     }
     let directory = root.at(DIRECTORY);
     // Replace the slash with a character that no lock name contains.
@@ -108,11 +102,7 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
             Ok(None) if Instant::now() < deadline => pause(),
             Ok(None) => {
                 let by = fs::read_to_string(&path).unwrap_or_default();
-                let shown = if by.is_empty() {
-                    "another operation"
-                } else {
-                    &by
-                };
+                let shown = if by.is_empty() { "another operation" } else { &by };
                 let mut failed =
                     Failed::new(Kind::Locked, name, format!("{name} is locked by {shown}")).hint(
                         "Wait for that operation to finish. The lock is released when its holder \
@@ -132,20 +122,13 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
 
 /// Returns `None` if another run holds the lock.
 fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Lock>> {
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)?;
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     // Older versions left it world-readable.
     if fs::metadata(directory)?.mode() & 0o077 != 0 {
         fs::set_permissions(directory, Permissions::from_mode(0o700))?;
     }
-    let mut file = OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path)?;
+    let mut file =
+        OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
     match file.try_lock() {
         Ok(()) => {}
         Err(fs::TryLockError::WouldBlock) => return Ok(None),
@@ -153,8 +136,7 @@ fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Loc
     }
     // If the file was removed together with the last owner, this lock excludes no other run.
     let same = fs::metadata(path).is_ok_and(|now| {
-        file.metadata()
-            .is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
+        file.metadata().is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
     });
     if !same {
         return Ok(None);
@@ -179,10 +161,7 @@ pub(crate) fn name_of(what: &str, path: &str) -> String {
     format!("{what}{}", &path[path.len().saturating_sub(150)..])
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "`flock` has no deadline, and this thread may block"
-)]
+#[expect(clippy::disallowed_methods, reason = "`flock` has no deadline, and this thread may block")]
 pub(crate) fn pause() {
     std::thread::sleep(POLL_INTERVAL);
 }
@@ -267,10 +246,7 @@ mod tests {
         let failed = lock("apply by ops", "2").expect_err("taken by another change");
         assert_eq!(failed.0.kind(), Kind::Locked);
         assert_eq!(failed.0.holder, "apply by ops");
-        assert_eq!(
-            all(&root),
-            [("etcd_cluster/k8s".to_owned(), "apply by ops".to_owned())]
-        );
+        assert_eq!(all(&root), [("etcd_cluster/k8s".to_owned(), "apply by ops".to_owned())]);
         held.release("etcd_cluster/k8s", "2");
         assert!(!all(&root).is_empty(), "another token cannot release it");
         held.release("etcd_cluster/k8s", "1");
@@ -295,10 +271,7 @@ mod tests {
     fn a_name_derived_from_a_path_is_valid() {
         let name = name_of("certificate", &format!("/etc/é {}/a.crt", "x".repeat(300)));
         assert!(name.len() <= 200 && name.ends_with("/a.crt"));
-        assert_eq!(
-            name_of("certificate", "/etc/a.crt"),
-            "certificate/etc/a.crt"
-        );
+        assert_eq!(name_of("certificate", "/etc/a.crt"), "certificate/etc/a.crt");
     }
 
     #[test]
@@ -307,10 +280,7 @@ mod tests {
         let root = Root::below(directory.path());
         let _first = take(&root, "a/b", "one", Duration::ZERO).expect("free");
         let _second = take(&root, "a--b", "two", Duration::ZERO).expect("another lock");
-        assert!(
-            take(&root, "../b", "three", Duration::ZERO).is_ok(),
-            "dots stay inside a name"
-        );
+        assert!(take(&root, "../b", "three", Duration::ZERO).is_ok(), "dots stay inside a name");
         assert!(take(&root, "a b", "four", Duration::ZERO).is_err());
     }
 
@@ -329,10 +299,7 @@ mod tests {
         // The waiter may already have created a new file at that path.
         assert_eq!(removed.metadata().expect("its metadata").nlink(), 0);
         drop(first);
-        let second = waiting
-            .join()
-            .expect("no panic")
-            .expect("the lock that others see");
+        let second = waiting.join().expect("no panic").expect("the lock that others see");
         assert!(take(&root, HOST, "third", Duration::ZERO).is_err());
         drop(second);
     }

@@ -45,7 +45,8 @@ pub(crate) fn group_name(root: &Root, gid: u32) -> String {
         .map_or_else(|| gid.to_string(), |fields| fields[0].clone())
 }
 
-/// Looks up each UID and GID once. The files of an observation have few owners, and the value must not outlive it.
+/// Looks up each UID and GID once. The files of an observation have few owners, and the value must
+/// not outlive it.
 #[derive(Default)]
 pub(crate) struct Names {
     users: BTreeMap<u32, String>,
@@ -81,26 +82,16 @@ fn local_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec
 /// Resolves a user name and a group name.
 pub(crate) fn ids(root: &Root, user_name: &str, group_name: &str) -> Result<Ids, Failed> {
     let missing = |what: &str, name: &str| {
-        Failed::new(
-            Kind::NotFound,
-            name,
-            format!("the {what} {name} does not exist on this host"),
-        )
+        Failed::new(Kind::NotFound, name, format!("the {what} {name} does not exist on this host"))
     };
-    let uid = user(root, user_name)
-        .ok_or_else(|| missing("user", user_name))?
-        .uid;
+    let uid = user(root, user_name).ok_or_else(|| missing("user", user_name))?.uid;
     let gid = group(root, group_name).ok_or_else(|| missing("group", group_name))?;
     Ok(Ids { uid, gid })
 }
 
 /// The requested primary group, which defaults to the user's name.
 fn group_of(desired: &User) -> &str {
-    if desired.group.is_empty() {
-        &desired.name
-    } else {
-        &desired.group
-    }
+    if desired.group.is_empty() { &desired.name } else { &desired.group }
 }
 
 /// Records that `owner` needs a user and its group. Owners of a user with the group's name need the
@@ -165,11 +156,7 @@ pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
         change(root, "groupadd", &["--system", "--", group_name])?;
     }
     if user(root, &desired.name).is_some() {
-        return Ok(if lacks_group {
-            Outcome::Added
-        } else {
-            Outcome::NotNeeded
-        });
+        return Ok(if lacks_group { Outcome::Added } else { Outcome::NotNeeded });
     }
     let arguments = [
         "--system",
@@ -202,9 +189,8 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
         }
     }
     // `groupdel` refuses to remove a user's primary group, and that user is unmanaged.
-    let is_primary = group(root, name)
-        .and_then(|gid| local_row(root, "passwd", 3, &gid.to_string()))
-        .is_some();
+    let is_primary =
+        group(root, name).and_then(|gid| local_row(root, "passwd", 3, &gid.to_string())).is_some();
     if local_row(root, "group", 0, name).is_some() && !is_primary {
         change(root, "groupdel", &["--", name])?;
     }
@@ -216,11 +202,7 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
 /// it.
 fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
     if let (Some(gid), None) = (gid, group(root, name)) {
-        change(
-            root,
-            "groupadd",
-            &["--system", "--gid", &gid.to_string(), "--", name],
-        )?;
+        change(root, "groupadd", &["--system", "--gid", &gid.to_string(), "--", name])?;
     }
     Ok(())
 }
@@ -251,30 +233,14 @@ mod tests {
             "root:x:0:0:root:/root:/bin/sh\nbroken\netcd:x:998:997::/var/lib/etcd:/bin/false\n",
         )
         .expect("a table");
-        fs::write(
-            directory.path().join("etc/group"),
-            "root:x:0:\netcd:x:997:\n",
-        )
-        .expect("a table");
+        fs::write(directory.path().join("etc/group"), "root:x:0:\netcd:x:997:\n").expect("a table");
         let root = Root::below(directory.path());
         let etcd = user(&root, "etcd").expect("a user");
-        assert_eq!(
-            (etcd.uid, etcd.gid, etcd.home.as_str()),
-            (998, 997, "/var/lib/etcd")
-        );
+        assert_eq!((etcd.uid, etcd.gid, etcd.home.as_str()), (998, 997, "/var/lib/etcd"));
         assert_eq!(user(&root, "broken"), None);
-        assert_eq!(
-            ids(&root, "root", "etcd").expect("both"),
-            Ids { uid: 0, gid: 997 }
-        );
-        assert_eq!(
-            ids(&root, "nobody", "etcd").expect_err("absent").0.kind(),
-            Kind::NotFound
-        );
-        assert_eq!(
-            (user_name(&root, 998), group_name(&root, 5)),
-            ("etcd".into(), "5".into())
-        );
+        assert_eq!(ids(&root, "root", "etcd").expect("both"), Ids { uid: 0, gid: 997 });
+        assert_eq!(ids(&root, "nobody", "etcd").expect_err("absent").0.kind(), Kind::NotFound);
+        assert_eq!((user_name(&root, 998), group_name(&root, 5)), ("etcd".into(), "5".into()));
     }
 
     #[test]
@@ -310,10 +276,7 @@ mod tests {
         };
         let mut track = |name| track(host.root(), &mut ledger, "etcd_cluster/b", &desired(name));
         track("etcd-b").expect("a new one");
-        host.write(
-            "/etc/passwd",
-            "postgres:x:5:5::/:/bin/sh\nkeeper:x:6:997::/:/bin/sh\n",
-        );
+        host.write("/etc/passwd", "postgres:x:5:5::/:/bin/sh\nkeeper:x:6:997::/:/bin/sh\n");
         let refused = track("postgres").expect_err("an unrelated user");
         assert_eq!(refused.0.kind(), Kind::Unmanaged);
         track("keeper").expect("made for etcd by hand");

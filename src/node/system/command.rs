@@ -80,11 +80,7 @@ fn spawn(
         let (stdout, stderr) = (read(child.stdout.take()), read(child.stderr.take()));
         let (stdout, stderr) = tokio::try_join!(stdout, stderr)?;
         let status = child.wait().await?;
-        io::Result::Ok(Output {
-            status,
-            stdout,
-            stderr,
-        })
+        io::Result::Ok(Output { status, stdout, stderr })
     };
     let work = async { timeout(limit, work).await };
     let command_line = || format!("{program} {}", arguments.join(" "));
@@ -101,26 +97,21 @@ fn spawn(
         .map_err(|error| {
             let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
             let is_ours = program.starts_with("/opt/");
-            let hint = if is_denied && is_ours {
-                allowlist()
-            } else {
-                ""
-            };
+            let hint = if is_denied && is_ours { allowlist() } else { "" };
             failed(format!("starting {program} failed: {error}{hint}"))
         })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    Err(
-        failed(format!("{} failed with {}", command_line(), output.status))
-            .output(&String::from_utf8_lossy(&output.stderr)),
-    )
+    Err(failed(format!("{} failed with {}", command_line(), output.status))
+        .output(&String::from_utf8_lossy(&output.stderr)))
 }
 
 /// A clause that names fapolicyd if it may have denied one of our binaries; otherwise empty.
 pub(crate) fn allowlist() -> &'static str {
     if run("systemctl", &["is-active", "--quiet", "fapolicyd.service"]).is_ok() {
-        "; fapolicyd is active, and must allow /opt/etcd-node/, /opt/etcd/, /opt/step/ and /opt/step-ca/"
+        "; fapolicyd is active, and must allow /opt/etcd-node/, /opt/etcd/, /opt/step/ and \
+         /opt/step-ca/"
     } else {
         ""
     }
@@ -139,9 +130,7 @@ async fn read(from: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 pub(crate) fn on_a_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    runtime
-        .block_on(async { tokio::task::spawn_blocking(work).await })
-        .expect("no panic")
+    runtime.block_on(async { tokio::task::spawn_blocking(work).await }).expect("no panic")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Distinguishes a slow service from one that is down.
 //!
-//! The kernel accepts or refuses a connection however busy the service is. So a service whose port accepts connections
-//! gets [`SLOW_TIMEOUT`] to respond, and nothing waits that long for any other.
+//! The kernel accepts or refuses a connection however busy the service is. So a service whose port
+//! accepts connections gets [`SLOW_TIMEOUT`] to respond, and nothing waits that long for any other.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -9,7 +9,8 @@ use futures::future::select_ok;
 use reqwest::Url;
 use tokio::{net::TcpStream, time::timeout};
 
-/// How long a request to etcd or step-ca may take on an overloaded host. A service that needs longer is hung.
+/// How long a request to etcd or step-ca may take on an overloaded host. A service that needs
+/// longer is hung.
 pub(crate) const SLOW_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The timeout of [`accepts`], whose callers have already waited for lost packets.
@@ -34,9 +35,8 @@ async fn connect(url: &str) -> Option<TcpStream> {
     if addresses.is_empty() {
         return None;
     }
-    let attempts = addresses
-        .into_iter()
-        .map(|address| Box::pin(TcpStream::connect((address, port))));
+    let attempts =
+        addresses.into_iter().map(|address| Box::pin(TcpStream::connect((address, port))));
     let (stream, _) = select_ok(attempts).await.ok()?;
     Some(stream)
 }

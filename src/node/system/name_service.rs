@@ -98,15 +98,12 @@ mod tests {
 
     #[test]
     fn finds_users_of_a_directory_service() {
-        let getent = "case \"$*\" in\n\
-            \"passwd etcd\" | \"passwd 7001\") echo etcd:*:7001:7002:etcd:/home/etcd:/bin/false;;\n\
-            \"group etcd\") echo etcd:*:7002:;;\n\
-            *) exit 2;;\nesac";
-        let id = "case \"$*\" in\n\
-            \"-u etcd\") echo 7001;; \"-g etcd\") echo 7002;;\n\
-            \"-gn etcd\" | \"-un etcd\" | \"-un 7001\") echo etcd;;\n\
-            \"-u 7001\") echo 7001;; \"-g 7001\") echo 7002;;\n\
-            *) exit 1;;\nesac";
+        let getent = "case \"$*\" in\n\"passwd etcd\" | \"passwd 7001\") echo \
+                      etcd:*:7001:7002:etcd:/home/etcd:/bin/false;;\n\"group etcd\") echo \
+                      etcd:*:7002:;;\n*) exit 2;;\nesac";
+        let id = "case \"$*\" in\n\"-u etcd\") echo 7001;; \"-g etcd\") echo 7002;;\n\"-gn etcd\" \
+                  | \"-un etcd\" | \"-un 7001\") echo etcd;;\n\"-u 7001\") echo 7001;; \"-g \
+                  7001\") echo 7002;;\n*) exit 1;;\nesac";
         let found = Some((7001, 7002, "etcd".to_owned()));
         assert_eq!(ids(&host_with("getent", getent)), found);
         assert_eq!(ids(&host_with("id", id)), found, "a host without getent");

@@ -21,8 +21,7 @@ const LISTEN: &str = "0A";
 pub(crate) fn facts(ports: &[u32], ledger: &Ledger, requesters: &[String]) -> Vec<PortFact> {
     let sockets = LazyCell::new(|| {
         let all = all_listeners().into_iter();
-        all.map(|(address, socket)| (u32::from(address.port()), socket))
-            .collect::<HashMap<_, _>>()
+        all.map(|(address, socket)| (u32::from(address.port()), socket)).collect::<HashMap<_, _>>()
     });
     let facts = ports.iter().map(|port| {
         let claimed_by = ledger
@@ -31,19 +30,9 @@ pub(crate) fn facts(ports: &[u32], ledger: &Ledger, requesters: &[String]) -> Ve
             .find(|(_, owner)| owner.ports.iter().any(|own| u32::from(*own) == *port))
             .map(|(name, _)| name.clone())
             .unwrap_or_default();
-        let socket = if requesters.contains(&claimed_by) {
-            None
-        } else {
-            sockets.get(port)
-        };
+        let socket = if requesters.contains(&claimed_by) { None } else { sockets.get(port) };
         let (process, unit) = socket.map(|socket| holder(socket)).unwrap_or_default();
-        PortFact {
-            port: *port,
-            claimed_by,
-            listening: socket.is_some(),
-            process,
-            unit,
-        }
+        PortFact { port: *port, claimed_by, listening: socket.is_some(), process, unit }
     });
     facts.collect()
 }
@@ -120,9 +109,11 @@ mod tests {
 
     #[test]
     fn distinguishes_listeners_from_connections() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   \
-            0: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n   \
-            1: 0100007F:094C 0100007F:1234 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0\n";
+        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   \
+                     uid  timeout inode\n   0: 0100007F:094B 00000000:0000 0A 00000000:00000000 \
+                     00:00000000 00000000     0        0 4711 1 0\n   1: 0100007F:094C \
+                     0100007F:1234 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 \
+                     0\n";
         let found: Vec<_> = listeners(table).collect();
         let local = SocketAddr::from(([127, 0, 0, 1], 2379));
         assert_eq!(found, [(local, "socket:[4711]".to_owned())]);
@@ -132,10 +123,7 @@ mod tests {
 
     #[test]
     fn finds_the_unit_in_both_hierarchies() {
-        assert_eq!(
-            unit_of("0::/system.slice/etcd-k8s-1.service\n"),
-            "etcd-k8s-1.service"
-        );
+        assert_eq!(unit_of("0::/system.slice/etcd-k8s-1.service\n"), "etcd-k8s-1.service");
         assert_eq!(
             unit_of(
                 "12:pids:/system.slice/ssh.service/x\n1:name=systemd:/system.slice/ssh.service\n"

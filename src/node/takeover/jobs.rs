@@ -16,12 +16,8 @@ const CRONTAB_DIRECTORIES: [&str; 3] =
     ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
 
 /// Directories in which cron runs every executable file.
-const SCRIPT_DIRECTORIES: [&str; 4] = [
-    "/etc/cron.hourly",
-    "/etc/cron.daily",
-    "/etc/cron.weekly",
-    "/etc/cron.monthly",
-];
+const SCRIPT_DIRECTORIES: [&str; 4] =
+    ["/etc/cron.hourly", "/etc/cron.daily", "/etc/cron.weekly", "/etc/cron.monthly"];
 
 /// A job that contains one of these concerns etcd or its certificates.
 const KEYWORDS: [&str; 3] = ["etcd", "step ca", "step-renew"];
@@ -47,8 +43,8 @@ enum Job {
     Line(String, usize),
 }
 
-/// The names of all jobs, of those that appear to back a cluster up, and of those that back a CA up. A name never includes
-/// the whole command, which may contain a password.
+/// The names of all jobs, of those that appear to back a cluster up, and of those that back a CA
+/// up. A name never includes the whole command, which may contain a password.
 pub(crate) fn names(root: &Root, ledger: &Ledger) -> [Vec<String>; 3] {
     let jobs = all(root, ledger);
     let names = |purpose| {
@@ -57,45 +53,30 @@ pub(crate) fn names(root: &Root, ledger: &Ledger) -> [Vec<String>; 3] {
             .map(|(name, _)| name.clone())
             .collect()
     };
-    [
-        jobs.iter().map(|(name, _)| name.clone()).collect(),
-        names(Backup::Cluster),
-        names(Backup::Ca),
-    ]
+    [jobs.iter().map(|(name, _)| name.clone()).collect(), names(Backup::Cluster), names(Backup::Ca)]
 }
 
-/// A job takes backups if its name or command mentions a backup or a snapshot, or a script that it names saves one.
+/// A job takes backups if its name or command mentions a backup or a snapshot, or a script that it
+/// names saves one.
 fn backs_up(root: &Root, name: &str, job: &Job) -> Option<Backup> {
     // Any user can name any path in a crontab, and merely opening a device can have effects.
     let text = |path: &str| {
         let path = root.at(path);
         let found = path.symlink_metadata();
         let is_script = found.is_ok_and(|found| found.is_file() && found.len() > 0);
-        is_script
-            .then(|| bounded::text(&path))
-            .flatten()
-            .unwrap_or_default()
+        is_script.then(|| bounded::text(&path)).flatten().unwrap_or_default()
     };
     let command = match job {
         Job::Unit => {
             let service = name.replace(".timer", ".service");
-            format!(
-                "{name} {}",
-                unit_file::values(root, &service, "ExecStart").join(" ")
-            )
+            format!("{name} {}", unit_file::values(root, &service, "ExecStart").join(" "))
         }
         Job::Script => name.to_owned(),
-        Job::Line(path, index) => text(path)
-            .lines()
-            .nth(*index)
-            .unwrap_or_default()
-            .to_owned(),
+        Job::Line(path, index) => text(path).lines().nth(*index).unwrap_or_default().to_owned(),
     };
     let words = command.split([' ', '\t', '"', '\'', ';']);
     let mut scripts = words.filter(|word| word.starts_with('/')).take(MAX_SCRIPTS);
-    let is_named = ["backup", "snapshot"]
-        .iter()
-        .any(|word| command.contains(word));
+    let is_named = ["backup", "snapshot"].iter().any(|word| command.contains(word));
     // etcd-ansible backs its CA up with ca-backup-check.py.
     if command.contains("ca-backup") {
         return Some(Backup::Ca);
@@ -120,9 +101,7 @@ fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
     for path in SCRIPT_DIRECTORIES.into_iter().flat_map(paths) {
         let runs = bounded::read(&root.at(&path)).is_ok_and(|script| {
             script.found.mode() & EXECUTABLE != 0
-                && String::from_utf8_lossy(&script.bytes)
-                    .lines()
-                    .any(is_about_etcd)
+                && String::from_utf8_lossy(&script.bytes).lines().any(is_about_etcd)
         });
         found.extend(runs.then_some((path, Job::Script)));
     }
@@ -163,12 +142,9 @@ fn is_job(root: &Root, unit: &str) -> bool {
 
 /// A short label for a crontab line; `None` if it is not an etcd job.
 fn subject(line: &str) -> Option<&str> {
-    let is_timed = line
-        .trim_start()
-        .starts_with(|first: char| first.is_ascii_digit() || "*@".contains(first));
-    let keyword = KEYWORDS
-        .into_iter()
-        .find(|word| is_timed && line.contains(word))?;
+    let is_timed =
+        line.trim_start().starts_with(|first: char| first.is_ascii_digit() || "*@".contains(first));
+    let keyword = KEYWORDS.into_iter().find(|word| is_timed && line.contains(word))?;
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
     let is_path =
         |word: &&str| word.starts_with('/') && word.len() < 100 && word.chars().all(is_plain);
@@ -203,10 +179,7 @@ pub(crate) fn retire(root: &Root, name: &str) -> Result<Outcome, Failed> {
             let mut lines: Vec<&[u8]> =
                 table.bytes.split_inclusive(|byte| *byte == b'\n').collect();
             // Comment it out in place, so that later jobs keep their line numbers and names.
-            lines.insert(
-                index.min(lines.len()),
-                b"# retired by terraform-provider-etcd: ",
-            );
+            lines.insert(index.min(lines.len()), b"# retired by terraform-provider-etcd: ");
             atomic::write(
                 &root.at(&path),
                 &lines.concat(),
@@ -232,7 +205,8 @@ mod tests {
     #[test]
     fn a_backup_is_recognized_by_its_command_or_its_script() {
         let host = TestHost::new();
-        let table = "@daily root /opt/ca-backup-check.py --config /etc/etcd/ca.yaml\n@daily root /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
+        let table = "@daily root /opt/ca-backup-check.py --config /etc/etcd/ca.yaml\n@daily root \
+                     /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
         host.write("/etc/crontab", table);
         host.write("/opt/etcd-nightly", "etcdctl snapshot save /srv/x\n");
         let [jobs, backups, ca_backups] =
@@ -244,15 +218,12 @@ mod tests {
     #[test]
     fn cron_jobs_are_retired_individually() {
         let host = TestHost::new();
-        let table = "# for etcd\nHOME=/var/lib/etcd\n0 3 * * * root /opt/backup-etcd.sh\n1 * * * * root date\n\
-                     @daily root etcdctl --user etcd:secret defrag\n";
+        let table = "# for etcd\nHOME=/var/lib/etcd\n0 3 * * * root /opt/backup-etcd.sh\n1 * * * \
+                     * root date\n@daily root etcdctl --user etcd:secret defrag\n";
         host.write("/etc/cron.d/a", table);
         host.write("/etc/cron.daily/b", "etcdctl defrag\n");
-        fs::set_permissions(
-            host.root().at("/etc/cron.daily/b"),
-            fs::Permissions::from_mode(0o755),
-        )
-        .expect("set");
+        fs::set_permissions(host.root().at("/etc/cron.daily/b"), fs::Permissions::from_mode(0o755))
+            .expect("set");
         let jobs = [
             "/etc/cron.daily/b",
             "/etc/cron.d/a:3 (/opt/backup-etcd.sh, 858c)",
@@ -298,9 +269,6 @@ mod tests {
         let host = TestHost::new();
         let table = b"# M\xfcller\n0 3 * * * root /opt/backup-etcd.sh\n";
         fs::write(host.root().at("/etc/crontab"), table).expect("a file");
-        assert_eq!(
-            listed(&host),
-            ["/etc/crontab:2 (/opt/backup-etcd.sh, 858c)"]
-        );
+        assert_eq!(listed(&host), ["/etc/crontab:2 (/opt/backup-etcd.sh, 858c)"]);
     }
 }

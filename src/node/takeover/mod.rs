@@ -66,9 +66,7 @@ pub(crate) fn take_over(
         move_data(root, request, operator)?;
         outcome = Outcome::Updated;
     }
-    Ok(TakeOverResponse {
-        outcome: outcome.into(),
-    })
+    Ok(TakeOverResponse { outcome: outcome.into() })
 }
 
 /// Disables a job that another tool runs for etcd.
@@ -118,20 +116,11 @@ fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
     let text = String::from_utf8_lossy(content);
-    let bodies = text
-        .split(BEGIN)
-        .skip(1)
-        .filter_map(|rest| rest.split_once(END));
-    let blocks: String = bodies
-        .flat_map(|(body, _)| [BEGIN, body, END, "\n"])
-        .collect();
+    let bodies = text.split(BEGIN).skip(1).filter_map(|rest| rest.split_once(END));
+    let blocks: String = bodies.flat_map(|(body, _)| [BEGIN, body, END, "\n"]).collect();
     if blocks.is_empty() {
-        return Err(Failed::new(
-            Kind::Conflict,
-            path,
-            format!("{path} contains no certificate"),
-        )
-        .hint("Check `cert-file` in this member's configuration."));
+        return Err(Failed::new(Kind::Conflict, path, format!("{path} contains no certificate"))
+            .hint("Check `cert-file` in this member's configuration."));
     }
     Ok(blocks)
 }
@@ -213,16 +202,12 @@ fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => refuse(
             format!(
                 "{from} and {to} are on different file systems, and the data is moved rather than \
-             copied"
+                 copied"
             ),
-            "Set `data_dir` to a directory on the data's file system that only root can write \
-             to, and apply again.",
+            "Set `data_dir` to a directory on the data's file system that only root can write to, \
+             and apply again.",
         ),
-        Err(error) => Err(Failed::io(
-            "moving a directory out of",
-            &root.at(from),
-            &error,
-        )),
+        Err(error) => Err(Failed::io("moving a directory out of", &root.at(from), &error)),
     }
 }
 
@@ -233,12 +218,8 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let ledger = Ledger::load(root)?;
     let path = format!("{UNITS}{unit}");
     let is_own = |path: &str| ledger.ownership(path, owner) != Ownership::Unknown;
-    let mut unmanaged: Vec<&String> = request
-        .replaced
-        .iter()
-        .chain([&path])
-        .filter(|path| !is_own(path))
-        .collect();
+    let mut unmanaged: Vec<&String> =
+        request.replaced.iter().chain([&path]).filter(|path| !is_own(path)).collect();
     // The previous tool's renewal units may have the same names as the managed ones. Stop timers
     // first, or they would restart their services.
     unmanaged.sort_by_key(|path| !has_extension(path, "timer"));
@@ -279,13 +260,7 @@ fn rename_aside(root: &Root, path: &str) -> Result<(), Failed> {
 }
 
 fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(), Failed> {
-    let TakeOverRequest {
-        owner,
-        id,
-        from,
-        to,
-        ..
-    } = request;
+    let TakeOverRequest { owner, id, from, to, .. } = request;
     let _lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
     ledger.owner_mut(owner, id)?;
@@ -375,11 +350,7 @@ mod tests {
             failed.expect_err("it stays").0.message
         };
         host.write("/srv/etcd/other", "x");
-        assert!(
-            why(&host).contains("contains no member data"),
-            "{}",
-            why(&host)
-        );
+        assert!(why(&host).contains("contains no member data"), "{}", why(&host));
         host.write("/srv/etcd/member/wal/0.wal", "log");
         host.write(&format!("{DATA}/member/wal/0.wal"), "another");
         assert!(why(&host).contains("contain member data"), "{}", why(&host));

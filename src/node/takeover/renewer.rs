@@ -1,7 +1,7 @@
 //! Keeps renewing the client certificate that etcd-ansible installs on a member's host.
 //!
-//! Its timer has the name of the one that this provider is about to write. API servers and backup jobs on the host use
-//! that certificate, and would fail when it expires.
+//! Its timer has the name of the one that this provider is about to write. API servers and backup
+//! jobs on the host use that certificate, and would fail when it expires.
 
 use super::{STOP_TIMEOUT, UNITS};
 use crate::{
@@ -11,7 +11,8 @@ use crate::{
     system::unit::{self, unit_file},
 };
 
-/// Continues the timer at `path` under another name, if it is an enabled renewal of a client certificate.
+/// Continues the timer at `path` under another name, if it is an enabled renewal of a client
+/// certificate.
 pub(super) fn keep(root: &Root, path: &str) -> Result<(), Failed> {
     let Some(timer) = copy(root, path)? else {
         return Ok(());
@@ -26,10 +27,7 @@ pub(super) fn keep(root: &Root, path: &str) -> Result<(), Failed> {
 /// Copies the timer and its service, and returns the name of the new timer.
 fn copy(root: &Root, path: &str) -> Result<Option<String>, Failed> {
     let name = path.strip_prefix(UNITS).unwrap_or_default();
-    let Some(stem) = name
-        .strip_suffix(".timer")
-        .filter(|stem| stem.ends_with("-client"))
-    else {
+    let Some(stem) = name.strip_suffix(".timer").filter(|stem| stem.ends_with("-client")) else {
         return Ok(None);
     };
     let commands = unit_file::values(root, &format!("{stem}.service"), "ExecStart");
@@ -67,13 +65,7 @@ mod tests {
         assert_eq!(copied("step-renew-k8s-peer", true), None);
         assert_eq!(copied("step-renew-k8s-client", false), None);
         let timer = copied("step-renew-k8s-client", true);
-        assert_eq!(
-            timer.as_deref(),
-            Some("step-renew-k8s-client-previous.timer")
-        );
-        assert_eq!(
-            host.read(&format!("{UNITS}step-renew-k8s-client-previous.service")),
-            service
-        );
+        assert_eq!(timer.as_deref(), Some("step-renew-k8s-client-previous.timer"));
+        assert_eq!(host.read(&format!("{UNITS}step-renew-k8s-client-previous.service")), service);
     }
 }

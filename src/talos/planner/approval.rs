@@ -18,11 +18,7 @@ pub fn first_unapproved_step<'a>(
     approved: &[Step],
     steps: &'a [Step],
 ) -> Option<&'a Step> {
-    let approval = Approved {
-        desired,
-        now,
-        steps: approved,
-    };
+    let approval = Approved { desired, now, steps: approved };
     // A rebuilt image is pushed to the registry even if the steps after that are not approved.
     let is_publish = |step: &&Step| matches!(step, Step::PublishArtifact { .. });
     let last = steps.iter().find(is_publish).map_or(u8::MAX, Step::stage);
@@ -44,10 +40,12 @@ impl Approved<'_> {
 
     fn covers(&self, step: &Step) -> bool {
         match step {
-            Step::EnsureSchematic { .. } | Step::FetchImage { .. } | Step::ResolveInstallerDigest { .. } => {
-                true
+            Step::EnsureSchematic { .. }
+            | Step::FetchImage { .. }
+            | Step::ResolveInstallerDigest { .. } => true,
+            Step::Build { .. } | Step::WriteLocal { .. } | Step::RemoveLocal { .. } => {
+                self.any(|known| known == step)
             }
-            Step::Build { .. } | Step::WriteLocal { .. } | Step::RemoveLocal { .. } => self.any(|known| known == step),
             Step::AdoptLocal { path } => self.any(|known| {
                 known == step || matches!(known, Step::WriteLocal { path: to } if to == path)
             }),
@@ -70,23 +68,19 @@ impl Approved<'_> {
                 is_planned && tag(known) == Some(place)
             }),
             Step::PushInstaller { place, replaces }
-            | Step::CopyInstaller {
-                place, replaces, ..
-            }
+            | Step::CopyInstaller { place, replaces, .. }
             | Step::PublishArtifact { place, replaces } => self.any(|known| {
-                let is_written =
-                    !matches!(known, Step::AdoptTag { .. } | Step::RestoreTag { .. });
+                let is_written = !matches!(known, Step::AdoptTag { .. } | Step::RestoreTag { .. });
                 let may_move = !replaces || moves(known) || self.overwrites(place);
                 tag(known) == Some(place) && is_written && may_move
             }),
-            Step::RemoveFile {
-                storage,
-                node,
-                volume,
-                is_shared,
-            } => self.any(|known| {
-                matches!(known, Step::RemoveFile { storage: on, node: of, volume: what, is_shared: all }
-                    if on == storage && what == volume && all == is_shared && (*all || of == node))
+            Step::RemoveFile { storage, node, volume, is_shared } => self.any(|known| {
+                matches!(
+                    known,
+                    Step::RemoveFile { storage: on, node: of, volume: what, is_shared: all }
+                        if on == storage && what == volume && all == is_shared
+                            && (*all || of == node)
+                )
             }),
         }
     }
@@ -171,18 +165,12 @@ mod tests {
         let mut world = applied(&config(), &[]);
         let before = world.observe(&read(&config()));
         let mut fewer = config();
-        target(&mut fewer.common, 0)
-            .nodes
-            .known_mut()
-            .and_then(Vec::pop);
+        target(&mut fewer.common, 0).nodes.known_mut().and_then(Vec::pop);
         let fewer = read(&fewer);
         assert_eq!(unapproved(&fewer, &before, &world), None);
         world.files.retain(|(_, node, _), _| node != "pve01");
         let step_text = unapproved(&fewer, &before, &world).expect("an upload");
-        assert!(
-            step_text.starts_with("upload resources:iso/"),
-            "{step_text}"
-        );
+        assert!(step_text.starts_with("upload resources:iso/"), "{step_text}");
         assert!(step_text.ends_with(" on pve01"), "{step_text}");
     }
 
@@ -194,17 +182,10 @@ mod tests {
         world.files.clear();
         let before = world.observe(&desired);
         world.files = files;
-        assert_eq!(
-            unapproved(&desired, &before, &world),
-            None,
-            "fewer steps need no approval"
-        );
+        assert_eq!(unapproved(&desired, &before, &world), None, "fewer steps need no approval");
         world.files.values_mut().for_each(|file| file.size = 3);
         let step_text = unapproved(&desired, &before, &world).expect("a replacement");
-        assert!(
-            step_text.ends_with("replacing the existing one"),
-            "{step_text}"
-        );
+        assert!(step_text.ends_with("replacing the existing one"), "{step_text}");
         let overwriting = read(&changed(config(), |config| {
             config.common.overwrite = true.into();
         }));
@@ -217,10 +198,7 @@ mod tests {
             let world = applied(&config(), shared);
             let before = world.observe(&read(&config()));
             let mut more = config();
-            push(
-                &mut more.common.proxmox,
-                proxmox("local", &["pve04", "pve05"]),
-            );
+            push(&mut more.common.proxmox, proxmox("local", &["pve04", "pve05"]));
             assert_eq!(unapproved(&read(&more), &before, &world), None);
         }
     }
@@ -236,10 +214,7 @@ mod tests {
         before.storages.remove("local");
         world.down.clear();
         let step_text = unapproved(&moved, &before, &world).expect("a removal");
-        assert!(
-            step_text.starts_with("remove resources:iso/"),
-            "{step_text}"
-        );
+        assert!(step_text.starts_with("remove resources:iso/"), "{step_text}");
     }
 
     #[test]
@@ -257,9 +232,6 @@ mod tests {
         assert_eq!(unapproved(&desired, &before, &world), None);
         world.tags.clear();
         let step_text = unapproved(&desired, &before, &world).expect("a tag");
-        assert!(
-            step_text.starts_with("restore tag ghcr.io/x/installer:"),
-            "{step_text}"
-        );
+        assert!(step_text.starts_with("restore tag ghcr.io/x/installer:"), "{step_text}");
     }
 }

@@ -15,18 +15,11 @@ pub fn attribute(desired: &Desired, step: &Step) -> Path {
         Step::FetchImage { .. } if is_copy => CopyConfig::SOURCE.into(),
         Step::EnsureSchematic { .. }
         | Step::ResolveInstallerDigest { .. }
-        | Step::FetchImage {
-            origin: Origin::Factory(_) | Origin::Handle,
-            ..
-        } => Config::FACTORY_URL.into(),
-        Step::FetchImage {
-            origin: Origin::Artifact(_),
-            ..
-        } => Config::ARTIFACT_REPOSITORY.into(),
-        Step::FetchImage {
-            origin: Origin::Path(_),
-            ..
+        | Step::FetchImage { origin: Origin::Factory(_) | Origin::Handle, .. } => {
+            Config::FACTORY_URL.into()
         }
+        Step::FetchImage { origin: Origin::Artifact(_), .. } => Config::ARTIFACT_REPOSITORY.into(),
+        Step::FetchImage { origin: Origin::Path(_), .. }
         | Step::WriteLocal { .. }
         | Step::AdoptLocal { .. }
         | Step::RemoveLocal { .. } => Common::LOCAL_FILE.into(),
@@ -34,9 +27,9 @@ pub fn attribute(desired: &Desired, step: &Step) -> Path {
         Step::AdoptFile(place)
         | Step::Upload { place, .. }
         | Step::DownloadByNode { place, .. } => storage(desired, &place.storage, &place.nodes),
-        Step::RemoveFile {
-            storage: id, node, ..
-        } => storage(desired, id, std::slice::from_ref(node)),
+        Step::RemoveFile { storage: id, node, .. } => {
+            storage(desired, id, std::slice::from_ref(node))
+        }
         Step::PushInstaller { place, .. }
         | Step::CopyInstaller { place, .. }
         | Step::PublishArtifact { place, .. }
@@ -83,15 +76,9 @@ mod tests {
         world.files.clear();
         world.cached_image = None;
         let steps = plan(&desired, &world.observe(&desired)).steps;
-        let places: Vec<String> = steps
-            .iter()
-            .map(|step| attribute(&desired, step).dotted())
-            .collect();
-        assert_eq!(
-            places,
-            ["factory_url", "proxmox.0.storage", "proxmox.1.storage"],
-            "{steps:?}"
-        );
+        let places: Vec<String> =
+            steps.iter().map(|step| attribute(&desired, step).dotted()).collect();
+        assert_eq!(places, ["factory_url", "proxmox.0.storage", "proxmox.1.storage"], "{steps:?}");
         let removal = Step::RemoveFile {
             storage: "former".to_owned(),
             node: "pve01".to_owned(),

@@ -41,11 +41,8 @@ pub fn check_catalog(
     let is_raw = !config.schematic.is_null();
     if let Some(Fact::Known(offered)) = &catalog.extensions {
         for (index, name) in schematic.extensions.iter().enumerate() {
-            let place = if is_raw {
-                Config::SCHEMATIC.into()
-            } else {
-                Config::EXTENSIONS.index(index)
-            };
+            let place =
+                if is_raw { Config::SCHEMATIC.into() } else { Config::EXTENSIONS.index(index) };
             match look_up(name, offered) {
                 Lookup::Offered => {}
                 Lookup::Renamed(now) => {
@@ -54,7 +51,7 @@ pub fn check_catalog(
                         "Extension was renamed",
                         format!(
                             "The factory treats {name} as an alias of {now}. Switching to the new \
-                         name changes the schematic ID."
+                             name changes the schematic ID."
                         ),
                     );
                 }
@@ -86,10 +83,7 @@ pub fn check_catalog(
             suggestion(url, "overlays", offered.len(), near),
         );
     }
-    for (fact, what) in [
-        (&catalog.extensions, "extensions"),
-        (&catalog.overlays, "overlays"),
-    ] {
+    for (fact, what) in [(&catalog.extensions, "extensions"), (&catalog.overlays, "overlays")] {
         if let Some(Fact::Unknown(reason)) = fact {
             problems.warning(
                 Config::TALOS_VERSION,
@@ -122,8 +116,10 @@ fn check_version(
             problems.warning(
                 Config::TALOS_VERSION,
                 "Cannot verify the Talos version and extensions",
-                format!("{url} is unreachable: {reason}. An invalid version or extension will fail during \
-                 apply."),
+                format!(
+                    "{url} is unreachable: {reason}. An invalid version or extension will fail \
+                     during apply."
+                ),
             );
             return false;
         }

@@ -128,10 +128,9 @@ impl Desired {
         let Variant { version, .. } = &self.variant;
         let name = match &self.source {
             // A handle has no Secure Boot flag, but the file name in its URL shows it.
-            Source::Copy(Handle {
-                url: Attr::Known(url),
-                ..
-            }) => url.rsplit('/').next().unwrap_or_default().to_owned(),
+            Source::Copy(Handle { url: Attr::Known(url), .. }) => {
+                url.rsplit('/').next().unwrap_or_default().to_owned()
+            }
             _ => self.variant.fetched_name(self.format),
         };
         format!("{}/{version}/{name}", self.artifact_id())
@@ -140,11 +139,7 @@ impl Desired {
     /// The equivalent of [`Self::content`] for the installer.
     pub fn installer_content(&self) -> Option<String> {
         let installer = self.installer.as_ref()?;
-        let secure = if self.variant.secure_boot {
-            "-secureboot"
-        } else {
-            ""
-        };
+        let secure = if self.variant.secure_boot { "-secureboot" } else { "" };
         Some(format!(
             "{}/{}/{}-installer{secure}",
             self.artifact_id(),
@@ -168,10 +163,7 @@ impl Desired {
             .iter()
             .flat_map(|target| {
                 let id = volid(&target.storage, &self.file_name);
-                target
-                    .nodes
-                    .iter()
-                    .map(move |node| (node.clone(), id.clone()))
+                target.nodes.iter().map(move |node| (node.clone(), id.clone()))
             })
             .collect()
     }
@@ -195,15 +187,9 @@ impl Desired {
         let Source::Factory { url, id, .. } = &self.source else {
             return None;
         };
-        let platform = self
-            .installer
-            .as_ref()
-            .map_or(&self.variant.platform, |installer| &installer.platform);
-        let Variant {
-            version,
-            secure_boot,
-            ..
-        } = &self.variant;
+        let platform =
+            self.installer.as_ref().map_or(&self.variant.platform, |installer| &installer.platform);
+        let Variant { version, secure_boot, .. } = &self.variant;
         Some(factory_installer(url, id, version, platform, *secure_boot))
     }
 

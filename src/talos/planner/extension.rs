@@ -8,30 +8,12 @@ const ALIASES: [(&str, &str); 11] = [
     ("siderolabs/v4l-uvc", "siderolabs/v4l-uvc-drivers"),
     ("siderolabs/usb-modem", "siderolabs/usb-modem-drivers"),
     ("siderolabs/gasket", "siderolabs/gasket-driver"),
-    (
-        "siderolabs/talos-vmtoolsd",
-        "siderolabs/vmtoolsd-guest-agent",
-    ),
-    (
-        "siderolabs/xe-guest-utilities",
-        "siderolabs/xen-guest-agent",
-    ),
-    (
-        "siderolabs/nvidia-container-toolkit",
-        "siderolabs/nvidia-container-toolkit-lts",
-    ),
-    (
-        "siderolabs/nvidia-open-gpu-kernel-modules",
-        "siderolabs/nvidia-open-gpu-kernel-modules-lts",
-    ),
-    (
-        "siderolabs/nonfree-kmod-nvidia",
-        "siderolabs/nonfree-kmod-nvidia-lts",
-    ),
-    (
-        "siderolabs/nvidia-fabricmanager",
-        "siderolabs/nvidia-fabric-manager-lts",
-    ),
+    ("siderolabs/talos-vmtoolsd", "siderolabs/vmtoolsd-guest-agent"),
+    ("siderolabs/xe-guest-utilities", "siderolabs/xen-guest-agent"),
+    ("siderolabs/nvidia-container-toolkit", "siderolabs/nvidia-container-toolkit-lts"),
+    ("siderolabs/nvidia-open-gpu-kernel-modules", "siderolabs/nvidia-open-gpu-kernel-modules-lts"),
+    ("siderolabs/nonfree-kmod-nvidia", "siderolabs/nonfree-kmod-nvidia-lts"),
+    ("siderolabs/nvidia-fabricmanager", "siderolabs/nvidia-fabric-manager-lts"),
     ("siderolabs/i915-ucode", "siderolabs/i915"),
     ("siderolabs/amdgpu-firmware", "siderolabs/amdgpu"),
 ];
@@ -92,10 +74,7 @@ mod tests {
             ("siderolabs/iscsi-tools", Lookup::Offered),
             ("siderolabs/i915-ucode", Lookup::Renamed("siderolabs/i915")),
             ("siderolabs/gasket", Lookup::Missing(None)),
-            (
-                "siderolabs/qemu-guest-agnt",
-                near("siderolabs/qemu-guest-agent"),
-            ),
+            ("siderolabs/qemu-guest-agnt", near("siderolabs/qemu-guest-agent")),
             ("qemu-guest-agent", near("siderolabs/qemu-guest-agent")),
         ] {
             assert_eq!(look_up(name, &offered), expected, "{name}");

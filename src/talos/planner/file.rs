@@ -1,4 +1,5 @@
-//! Image files: their formats, checksums and locations, and Proxmox's rules for file, storage and node names.
+//! Image files: their formats, checksums and locations, and Proxmox's rules for file, storage and
+//! node names.
 
 use std::fmt;
 
@@ -129,9 +130,7 @@ fn normalised(name: &str) -> String {
 pub(super) fn name_error(name: &str, format: Format) -> Option<String> {
     let normal = normalised(name);
     if name.is_empty() || name.len() > MAX_NAME_BYTES {
-        return Some(format!(
-            "A file name must have 1 to {MAX_NAME_BYTES} characters."
-        ));
+        return Some(format!("A file name must have 1 to {MAX_NAME_BYTES} characters."));
     }
     if normal != name {
         return Some(format!(
@@ -143,14 +142,12 @@ pub(super) fn name_error(name: &str, format: Format) -> Option<String> {
         return Some("A file name must not start with a dot or contain \"..\".".to_owned());
     }
     let suffixes = format.suffixes();
-    let fits = suffixes
-        .iter()
-        .any(|suffix| name.len() > suffix.len() && name.ends_with(suffix));
+    let fits = suffixes.iter().any(|suffix| name.len() > suffix.len() && name.ends_with(suffix));
     (!fits).then(|| {
         let is_compressed = [".xz", ".zst", ".gz"].iter().any(|end| name.ends_with(end));
         let hint = if is_compressed {
-            " Proxmox cannot use compressed images, so the provider decompresses raw images \
-             before the upload."
+            " Proxmox cannot use compressed images, so the provider decompresses raw images before \
+             the upload."
         } else {
             ""
         };
@@ -172,9 +169,7 @@ pub(super) fn is_storage(text: &str) -> bool {
         && !text.contains("..")
         && text.starts_with(|char: char| char.is_ascii_alphabetic())
         && text.ends_with(|char: char| char.is_ascii_alphanumeric())
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
 /// Whether `text` is a valid Proxmox node name.
@@ -183,9 +178,7 @@ pub(super) fn is_node(text: &str) -> bool {
     text.len() <= 63
         && text.starts_with(at_ends)
         && text.ends_with(at_ends)
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
 }
 
 #[cfg(test)]
@@ -195,10 +188,7 @@ mod tests {
     #[test]
     fn normalises_names_as_proxmox_does() {
         for (name, normal) in [
-            (
-                "talos-frr-v1.11.5-nocloud-amd64.iso",
-                "talos-frr-v1.11.5-nocloud-amd64.iso",
-            ),
+            ("talos-frr-v1.11.5-nocloud-amd64.iso", "talos-frr-v1.11.5-nocloud-amd64.iso"),
             ("a b+c.iso", "a_b_c.iso"),
             ("/srv/images/x.iso", "x.iso"),
             ("c:\\x.iso", "x.iso"),

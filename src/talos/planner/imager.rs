@@ -15,16 +15,8 @@ const FORMAT: u32 = 1;
 
 /// Platforms that have no built-in profile, or one whose output is not a raw image compressed with
 /// zstd (Talos 1.8 to 1.13, `pkg/imager/profile/default.go`).
-const WITHOUT_RAW_PROFILE: [&str; 8] = [
-    "akamai",
-    "azure",
-    "digital-ocean",
-    "equinixMetal",
-    "exoscale",
-    "gcp",
-    "oracle",
-    "vmware",
-];
+const WITHOUT_RAW_PROFILE: [&str; 8] =
+    ["akamai", "azure", "digital-ocean", "equinixMetal", "exoscale", "gcp", "oracle", "vmware"];
 
 /// All inputs that determine the imager's output. The ID hashes their serialized form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,8 +84,8 @@ impl ImagerInputs {
         }
     }
 
-    /// Whether the container must be privileged. Before Talos 1.13, the imager attaches a disk image
-    /// to a loop device (`pkg/imager/out.go`).
+    /// Whether the container must be privileged. Before Talos 1.13, the imager attaches a disk
+    /// image to a loop device (`pkg/imager/out.go`).
     pub fn needs_privileges(&self, output: ImagerOutput) -> bool {
         output == ImagerOutput::Disk && !self.version.at_least(1, 13)
     }
@@ -190,11 +182,7 @@ pub fn default_imager(version: &TalosVersion) -> String {
 
 /// The official base installer for `version`.
 pub fn default_base_installer(version: &TalosVersion) -> String {
-    let name = if version.at_least(1, 10) {
-        "installer-base"
-    } else {
-        "installer"
-    };
+    let name = if version.at_least(1, 10) { "installer-base" } else { "installer" };
     format!("ghcr.io/siderolabs/{name}:{version}")
 }
 

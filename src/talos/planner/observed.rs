@@ -109,10 +109,7 @@ pub struct ObservedTag {
 impl ObservedTag {
     /// The checksum and size of the image, if the provider published the artifact.
     fn bytes(&self) -> Option<Bytes> {
-        Some(Bytes {
-            sha256: self.sha256.clone()?,
-            size_bytes: self.size_bytes?,
-        })
+        Some(Bytes { sha256: self.sha256.clone()?, size_bytes: self.size_bytes? })
     }
 }
 
@@ -125,7 +122,8 @@ pub struct ObservedLocalFile {
     pub size_bytes: u64,
     /// `None` for a directory, and in states of builds that compared only sizes during a refresh.
     pub sha256: Option<String>,
-    /// Seconds and nanoseconds of the inode's last change. While it is the same, the file is not hashed again.
+    /// Seconds and nanoseconds of the inode's last change. While it is the same, the file is not
+    /// hashed again.
     #[serde(default)]
     pub changed_at: Option<(i64, i64)>,
 }
@@ -168,11 +166,7 @@ impl Observed {
     /// Whether the endpoint now belongs to a different Proxmox cluster than the recorded one. That
     /// cluster may use the same node and storage names.
     pub fn is_different_cluster(&self) -> bool {
-        let is_other = |recorded| {
-            self.cluster
-                .as_ref()
-                .is_some_and(|actual| actual != recorded)
-        };
+        let is_other = |recorded| self.cluster.as_ref().is_some_and(|actual| actual != recorded);
         self.recorded.cluster.as_ref().is_some_and(is_other)
     }
 
@@ -195,10 +189,7 @@ impl Observed {
                 (handle.sha256.known(), handle.size_bytes.known())
             && let Ok(size_bytes) = u64::try_from(*size_bytes)
         {
-            return Some(Bytes {
-                sha256: sha256.clone(),
-                size_bytes,
-            });
+            return Some(Bytes { sha256: sha256.clone(), size_bytes });
         }
         let registered = self.registered(desired);
         let there = || self.artifact(desired)?.bytes();
@@ -221,9 +212,7 @@ impl Observed {
             self.existing_manifests.contains(&reference)
         };
         let is_it = actual.digest == recorded.digest || !is_kept();
-        (recorded.content == desired.content() && is_it)
-            .then(|| actual.bytes())
-            .flatten()
+        (recorded.content == desired.content() && is_it).then(|| actual.bytes()).flatten()
     }
 
     /// The OCI artifact with the desired content, if the registry has it.

@@ -39,7 +39,8 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
             ),
         );
     }
-    // The imager installs an overlay only into disk images and installers (Talos `pkg/imager/out.go`).
+    // The imager installs an overlay only into disk images and installers (Talos
+    // `pkg/imager/out.go`).
     let reason = match desired.format {
         Format::Iso => "An ISO does not contain the firmware and bootloader of an overlay",
         Format::Qcow2 => "A board cannot boot a qcow2 file",

@@ -35,11 +35,7 @@ impl Plan {
     /// The attribute of the first blocker.
     pub fn blocked_at(&self) -> Option<&Path> {
         let refusals = self.refusals.iter().map(|problem| &problem.path);
-        self.waits
-            .iter()
-            .map(|wait| &wait.place)
-            .chain(refusals)
-            .next()
+        self.waits.iter().map(|wait| &wait.place).chain(refusals).next()
     }
 }
 
@@ -57,10 +53,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
         if let Some(wait) = finding.waits.filter(is_new) {
             plan.waits.push(wait);
         }
-        for (found, list) in [
-            (finding.refusal, &mut plan.refusals),
-            (finding.warning, &mut plan.warnings),
-        ] {
+        for (found, list) in
+            [(finding.refusal, &mut plan.refusals), (finding.warning, &mut plan.warnings)]
+        {
             // Report a problem that affects several nodes only for the first one.
             let is_new = |found: &Problem| {
                 let is_same =
@@ -109,14 +104,8 @@ pub fn sentences(steps: &[Step]) -> Vec<String> {
 /// may install from them.
 pub fn plan_removal(observed: &Observed) -> Vec<Step> {
     let files = observed.recorded.files.iter().filter(|file| file.is_owned);
-    let local = observed
-        .recorded
-        .local
-        .iter()
-        .filter(|local| local.is_owned);
-    let local = local.map(|local| Step::RemoveLocal {
-        path: local.path.clone(),
-    });
+    let local = observed.recorded.local.iter().filter(|local| local.is_owned);
+    let local = local.map(|local| Step::RemoveLocal { path: local.path.clone() });
     let files = files.filter_map(|file| remove(observed, file));
     files.chain(local).collect()
 }
@@ -124,9 +113,7 @@ pub fn plan_removal(observed: &Observed) -> Vec<Step> {
 /// Describes the files that a destroy keeps because something else has overwritten them.
 pub fn kept_modified_files(observed: &Observed) -> Vec<String> {
     let files = observed.recorded.files.iter().filter(|file| file.is_owned);
-    files
-        .filter_map(|file| modified_file(observed, file))
-        .collect()
+    files.filter_map(|file| modified_file(observed, file)).collect()
 }
 
 /// The files to look up on one storage of one node.
@@ -142,9 +129,7 @@ pub struct Query {
 pub fn queries(desired: &Desired, observed: &Observed) -> Vec<Query> {
     let mut queries: Vec<Query> = Vec::new();
     let mut check = |storage: &str, node: &str, volume: &str| {
-        let known = queries
-            .iter_mut()
-            .find(|query| query.storage == storage && query.node == node);
+        let known = queries.iter_mut().find(|query| query.storage == storage && query.node == node);
         match known {
             Some(query) if query.volumes.iter().any(|known| known == volume) => {}
             Some(query) => query.volumes.push(volume.to_owned()),

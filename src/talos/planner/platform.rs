@@ -49,12 +49,7 @@ pub struct Platform {
 }
 
 const fn platform(name: &'static str, arm64: bool, secure_boot: bool, since: u64) -> Platform {
-    Platform {
-        name,
-        arm64,
-        secure_boot,
-        since,
-    }
+    Platform { name, arm64, secure_boot, since }
 }
 
 /// The platforms of Talos (`pkg/machinery/platforms` at v1.13.0). Proxmox uses `nocloud` and

@@ -122,9 +122,7 @@ impl RecordedFile {
 impl Recorded {
     /// The file that `node` sees as `volume` on `storage`.
     pub fn file(&self, storage: &str, node: &str, volume: &str) -> Option<&RecordedFile> {
-        self.files
-            .iter()
-            .find(|file| file.is_at(storage, node, volume))
+        self.files.iter().find(|file| file.is_at(storage, node, volume))
     }
 
     /// Whether the file that `node` has at `place` was imported.
@@ -149,15 +147,9 @@ impl Recorded {
     /// The checksum and size of `content`, from the last fetch or from a file that still has it.
     /// The latter matters when a configuration is reverted.
     pub(super) fn bytes(&self, content: &str) -> Option<Bytes> {
-        let image = self
-            .image
-            .iter()
-            .map(|image| (&image.content, &image.bytes));
+        let image = self.image.iter().map(|image| (&image.content, &image.bytes));
         let files = self.files.iter().map(|file| (&file.content, &file.bytes));
-        let local = self
-            .local
-            .iter()
-            .map(|local| (&local.content, &local.bytes));
+        let local = self.local.iter().map(|local| (&local.content, &local.bytes));
         let mut known = image.chain(files).chain(local);
         let (_, bytes) = known.find(|(known, _)| *known == content)?;
         Some(bytes.clone())
@@ -166,7 +158,8 @@ impl Recorded {
     /// Records the current build of the image. The next apply replaces files of other builds.
     pub fn record_bytes(&mut self, desired: &Desired, bytes: Bytes) {
         let content = desired.content();
-        // A tag from an earlier configuration holds an earlier build, and must not be restored over this one.
+        // A tag from an earlier configuration holds an earlier build, and must not be restored over
+        // this one.
         if desired.artifact.is_none() && self.bytes(&content).as_ref() != Some(&bytes) {
             self.tags.retain(|tag| tag.content != content);
         }
@@ -223,10 +216,8 @@ impl Recorded {
                 self.tagged(place, content, done);
             }
             Step::AdoptTag { place, digest } | Step::RestoreTag { place, digest } => {
-                let is_installer = desired
-                    .installer
-                    .as_ref()
-                    .is_some_and(|installer| installer.place == *place);
+                let is_installer =
+                    desired.installer.as_ref().is_some_and(|installer| installer.place == *place);
                 let content = if is_installer {
                     desired.installer_content().unwrap_or_default()
                 } else {
@@ -255,21 +246,16 @@ impl Recorded {
                 }
             }
             Step::RemoveLocal { path } => self.local.retain(|local| local.path != *path),
-            Step::RemoveFile {
-                storage,
-                node,
-                volume,
-                ..
-            } => self.files.retain(|file| !file.is_at(storage, node, volume)),
+            Step::RemoveFile { storage, node, volume, .. } => {
+                self.files.retain(|file| !file.is_at(storage, node, volume))
+            }
         }
     }
 
     fn bytes_of(&self, desired: &Desired, done: &StepOutcome) -> Option<Bytes> {
         let recorded = self.image.as_ref();
         let recorded = recorded.filter(|image| image.content == desired.content());
-        done.bytes
-            .clone()
-            .or_else(|| recorded.map(|image| image.bytes.clone()))
+        done.bytes.clone().or_else(|| recorded.map(|image| image.bytes.clone()))
     }
 
     fn placed(
@@ -298,8 +284,7 @@ impl Recorded {
         for node in nodes {
             let is_owned = is_owned || self.is_imported(place, node);
             self.imported.retain(|file| !file.is_at(place, node));
-            self.files
-                .retain(|file| !file.is_at(&place.storage, node, &place.volume));
+            self.files.retain(|file| !file.is_at(&place.storage, node, &place.volume));
             self.files.push(RecordedFile {
                 storage: place.storage.clone(),
                 node: node.clone(),
@@ -347,7 +332,6 @@ impl Recorded {
             digest: digest.clone(),
             is_owned: done.is_changed,
         });
-        self.tags
-            .sort_by(|left, right| left.place.cmp(&right.place));
+        self.tags.sort_by(|left, right| left.place.cmp(&right.place));
     }
 }

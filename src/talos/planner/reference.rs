@@ -16,13 +16,9 @@ impl FactoryUrl {
     /// Parses `https://HOST[:PORT]`, ignoring a trailing slash.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim_end_matches('/');
-        let rest = text
-            .strip_prefix("https://")
-            .or_else(|| text.strip_prefix("http://"))?;
+        let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))?;
         let is_host = !rest.is_empty()
-            && rest
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"-.:[]_".contains(&byte));
+            && rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.:[]_".contains(&byte));
         is_host.then(|| Self(text.to_owned()))
     }
 
@@ -116,9 +112,7 @@ pub(super) fn tag_error(tag: &str) -> Option<String> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     let fits = tag.len() <= MAX_TAG_BYTES
         && tag.bytes().next().is_some_and(is_plain)
-        && tag
-            .bytes()
-            .all(|byte| is_plain(byte) || b".-".contains(&byte));
+        && tag.bytes().all(|byte| is_plain(byte) || b".-".contains(&byte));
     (!fits).then(|| {
         format!(
             "A tag must consist of 1 to {MAX_TAG_BYTES} letters, digits, \"_\", \".\" and \"-\", \
@@ -149,13 +143,12 @@ pub(super) fn repository_error(repository: &str) -> Option<String> {
     }
     let is_host = host == "localhost" || host.contains(['.', ':']);
     let fits = !host.is_empty()
-        && host
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-.:[]".contains(&byte))
+        && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.:[]".contains(&byte))
         && path.split('/').all(is_component);
     if fits && !is_host {
         return Some(format!(
-            "\"{host}\" is not a registry. Include the registry host, such as docker.io/{repository}."
+            "\"{host}\" is not a registry. Include the registry host, such as \
+             docker.io/{repository}."
         ));
     }
     (!fits).then(|| {
@@ -209,8 +202,7 @@ pub(super) fn image_error(reference: &str) -> Option<String> {
 
 /// Whether `text` is `sha256:` followed by 64 hexadecimal digits.
 pub fn is_digest(text: &str) -> bool {
-    text.strip_prefix("sha256:")
-        .is_some_and(|hex| SchematicId::parse(hex).is_some())
+    text.strip_prefix("sha256:").is_some_and(|hex| SchematicId::parse(hex).is_some())
 }
 
 #[cfg(test)]

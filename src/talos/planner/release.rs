@@ -93,15 +93,13 @@ const KUBERNETES: [(u64, u64, u64); 12] = [
 /// Explains why two versions are incompatible. `None` if they are compatible or the Talos version
 /// is not in the table.
 pub fn mismatch(talos: &TalosVersion, kubernetes: &KubernetesVersion) -> Option<String> {
-    let (_, first, last) = KUBERNETES
-        .iter()
-        .find(|(minor, ..)| talos.0.major == 1 && talos.0.minor == *minor)?;
+    let (_, first, last) =
+        KUBERNETES.iter().find(|(minor, ..)| talos.0.major == 1 && talos.0.minor == *minor)?;
     let fits = kubernetes.0.major == 1 && (*first..=*last).contains(&kubernetes.0.minor);
     (!fits).then(|| {
         format!(
-            "Talos {talos} supports Kubernetes 1.{first} to 1.{last}, not {kubernetes}. The \
-             image is not affected, because the machine configuration selects the Kubernetes \
-             version."
+            "Talos {talos} supports Kubernetes 1.{first} to 1.{last}, not {kubernetes}. The image \
+             is not affected, because the machine configuration selects the Kubernetes version."
         )
     })
 }
@@ -127,9 +125,7 @@ pub fn missing_version(expected: &TalosVersion, offered: &[String]) -> Option<St
         newest
             .or(near)
             .or_else(|| {
-                offered
-                    .last()
-                    .map(|last| format!("the latest available version is {last}"))
+                offered.last().map(|last| format!("the latest available version is {last}"))
             })
             .unwrap_or_else(|| "no versions are available".to_owned()),
     )
@@ -150,16 +146,7 @@ mod tests {
             let parsed = TalosVersion::parse(text).map(|version| version.to_string());
             assert_eq!(parsed.as_deref(), Ok(version));
         }
-        for text in [
-            "",
-            "v",
-            "1.11",
-            "vv1.11.5",
-            "1.11.5.1",
-            "latest",
-            "v1.11.5+frr",
-            "v01.1.1",
-        ] {
+        for text in ["", "v", "1.11", "vv1.11.5", "1.11.5.1", "latest", "v1.11.5+frr", "v01.1.1"] {
             assert!(TalosVersion::parse(text).is_err(), "{text}");
         }
         let kubernetes = KubernetesVersion::parse("v1.31.4").map(|version| version.to_string());
@@ -203,14 +190,8 @@ mod tests {
             query("v1.11.9").as_deref(),
             Some("the latest available patch release is v1.11.5")
         );
-        assert_eq!(
-            query("v1.21.5").as_deref(),
-            Some("the closest available version is v1.11.5")
-        );
+        assert_eq!(query("v1.21.5").as_deref(), Some("the closest available version is v1.11.5"));
         let expected = TalosVersion::parse("v1.11.5").expect("one");
-        assert_eq!(
-            missing_version(&expected, &[]).as_deref(),
-            Some("no versions are available")
-        );
+        assert_eq!(missing_version(&expected, &[]).as_deref(), Some("no versions are available"));
     }
 }

@@ -26,10 +26,7 @@ pub enum Step {
         keeps_bytes: bool,
     },
     /// Runs the imager.
-    Build {
-        output: ImagerOutput,
-        platform: String,
-    },
+    Build { output: ImagerOutput, platform: String },
     /// Adopts an existing file of the right size. Writes nothing.
     AdoptFile(FilePlace),
     /// Uploads the image.
@@ -193,11 +190,7 @@ impl Step {
 /// The steps of the earliest stage, which may run now.
 pub fn wave(steps: &[Step]) -> Vec<Step> {
     let first = steps.iter().map(Step::stage).min();
-    steps
-        .iter()
-        .filter(|step| Some(step.stage()) == first)
-        .cloned()
-        .collect()
+    steps.iter().filter(|step| Some(step.stage()) == first).cloned().collect()
 }
 
 /// `a`, `a and b`, `a, b and c`.
@@ -212,12 +205,7 @@ pub fn listed(words: &[String]) -> String {
 impl fmt::Display for FilePlace {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shared = if self.is_shared { " (shared)" } else { "" };
-        write!(
-            formatter,
-            "{} on {}{shared}",
-            self.volid(),
-            listed(&self.nodes)
-        )
+        write!(formatter, "{} on {}{shared}", self.volid(), listed(&self.nodes))
     }
 }
 
@@ -235,20 +223,15 @@ impl fmt::Display for Origin {
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let instead = |replaces: &bool| {
-            if *replaces {
-                ", replacing the existing one"
-            } else {
-                ""
-            }
+            if *replaces { ", replacing the existing one" } else { "" }
         };
         match self {
             Self::EnsureSchematic { factory, id } => {
                 write!(formatter, "register schematic {id} with {factory}")
             }
-            Self::FetchImage {
-                origin,
-                keeps_bytes: true,
-            } => write!(formatter, "fetch the image from {origin}"),
+            Self::FetchImage { origin, keeps_bytes: true } => {
+                write!(formatter, "fetch the image from {origin}")
+            }
             Self::FetchImage { origin, .. } => {
                 write!(formatter, "compute the checksum of the image from {origin}")
             }
@@ -267,18 +250,10 @@ impl fmt::Display for Step {
                 write!(formatter, "upload {place}{}", instead(replaces))
             }
             Self::DownloadByNode { place, replaces } => {
-                write!(
-                    formatter,
-                    "download {place} directly from the factory{}",
-                    instead(replaces)
-                )
+                write!(formatter, "download {place} directly from the factory{}", instead(replaces))
             }
             Self::PushInstaller { place, replaces } => {
-                write!(
-                    formatter,
-                    "push the installer to {place}{}",
-                    instead(replaces)
-                )
+                write!(formatter, "push the installer to {place}{}", instead(replaces))
             }
             Self::CopyInstaller { from, place, .. } => {
                 write!(formatter, "copy the installer {from} to {place}")
@@ -300,12 +275,7 @@ impl fmt::Display for Step {
                 write!(formatter, "adopt {path} if its checksum matches the image")
             }
             Self::RemoveLocal { path } => write!(formatter, "remove {path}"),
-            Self::RemoveFile {
-                storage,
-                node,
-                volume,
-                is_shared,
-            } => {
+            Self::RemoveFile { storage, node, volume, is_shared } => {
                 let shared = if *is_shared { " (shared)" } else { "" };
                 write!(formatter, "remove {storage}:{volume} on {node}{shared}")
             }

@@ -35,9 +35,9 @@ fn unpublished_build(desired: &Desired, problems: &mut Problems) {
         problems.warning(
             Config::ARTIFACT_REPOSITORY,
             "The image is kept on Proxmox storages only",
-            "An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is \
-             lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository \
-             or local_file to keep it.",
+            "An image cannot be downloaded from a storage, and no two builds have the same bytes. \
+             If a file is lost or a node is added, the image is rebuilt and replaced on every \
+             storage. Set artifact_repository or local_file to keep it.",
         );
     }
 }
@@ -52,27 +52,26 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
     };
     for (index, argument) in arguments.iter().enumerate() {
         let place = || {
-            if is_raw {
-                Config::SCHEMATIC.into()
-            } else {
-                Config::KERNEL_ARGS.index(index)
-            }
+            if is_raw { Config::SCHEMATIC.into() } else { Config::KERNEL_ARGS.index(index) }
         };
         if let Some(other) = argument.strip_prefix("talos.platform=") {
             if other == platform {
                 problems.warning(
                     place(),
                     "Redundant talos.platform argument",
-                    format!("Images for platform {platform} already set this argument. Remove {argument}."),
+                    format!(
+                        "Images for platform {platform} already set this argument. Remove \
+                         {argument}."
+                    ),
                 );
             } else {
                 problems.error(
                     place(),
                     "talos.platform conflicts with platform",
                     format!(
-                        "{argument} would override the image's platform, {platform}, so the \
-                         node would ignore that platform's metadata, such as its IP address. \
-                         Remove the argument, or change platform."
+                        "{argument} would override the image's platform, {platform}, so the node \
+                         would ignore that platform's metadata, such as its IP address. Remove \
+                         the argument, or change platform."
                     ),
                 );
             }
@@ -83,8 +82,8 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
             problems.warning(
                 place(),
                 "Kernel argument has no effect",
-                "Talos 1.11 and later always use the unified cgroup hierarchy, and only log \
-                 this argument. Removing it still changes the image ID.",
+                "Talos 1.11 and later always use the unified cgroup hierarchy, and only log this \
+                 argument. Removing it still changes the image ID.",
             );
         }
     }
@@ -134,19 +133,14 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
 /// Warns if kernel arguments or META values do not end up in the configured outputs.
 fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Problems) {
     let (has_arguments, has_meta) = match &desired.source {
-        Source::Factory { schematic, .. } => (
-            !schematic.kernel_args.is_empty(),
-            !schematic.meta.is_empty(),
-        ),
+        Source::Factory { schematic, .. } => {
+            (!schematic.kernel_args.is_empty(), !schematic.meta.is_empty())
+        }
         Source::Imager(inputs) => (!inputs.kernel_args.is_empty(), !inputs.meta.is_empty()),
         Source::Copy(_) => return,
     };
     let at = |attribute| {
-        if config.schematic.is_null() {
-            attribute
-        } else {
-            Config::SCHEMATIC
-        }
+        if config.schematic.is_null() { attribute } else { Config::SCHEMATIC }
     };
     let in_installer = desired.variant.secure_boot || desired.variant.version.at_least(1, 10);
     if has_arguments && !in_installer {
@@ -188,10 +182,10 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
             Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Image and installer have different platforms",
             format!(
-                "Since Talos 1.10, the installer sets the platform. A node that boots the \
-                 {image} image and installs the {} installer no longer reads {image} metadata, \
-                 such as its hostname and addresses. Configure its network in the machine \
-                 configuration, or remove installer.platform.",
+                "Since Talos 1.10, the installer sets the platform. A node that boots the {image} \
+                 image and installs the {} installer no longer reads {image} metadata, such as \
+                 its hostname and addresses. Configure its network in the machine configuration, \
+                 or remove installer.platform.",
                 installer.platform
             ),
         );

@@ -39,15 +39,13 @@ pub enum Kind {
     },
     /// The certificate matches no pinned fingerprint.
     #[error(
-        "the certificate has the fingerprint {presented}, which does not match the configured fingerprint"
+        "the certificate has the fingerprint {presented}, which does not match the configured \
+         fingerprint"
     )]
     Fingerprint { presented: Fingerprint },
     /// The certificate is not signed by a trusted CA.
     #[error("the certificate with the fingerprint {presented} is not trusted: {message}")]
-    Certificate {
-        presented: Fingerprint,
-        message: String,
-    },
+    Certificate { presented: Fingerprint, message: String },
     /// The token or ticket has expired.
     #[error("the credentials have expired: {message}")]
     Expired { message: String },
@@ -62,18 +60,10 @@ pub enum Kind {
     NotFound { message: String },
     /// The storage exists, but is disabled, restricted to other nodes or offline.
     #[error("storage {storage} on node {node} is unavailable: {message}")]
-    StorageUnavailable {
-        storage: String,
-        node: String,
-        message: String,
-    },
+    StorageUnavailable { storage: String, node: String, message: String },
     /// The storage does not allow this content type.
     #[error("storage {storage} does not allow content type {content}: {message}")]
-    ContentType {
-        storage: String,
-        content: ContentKind,
-        message: String,
-    },
+    ContentType { storage: String, content: ContentKind, message: String },
     /// The storage, or the node's `/var/tmp`, is full.
     #[error("not enough space: {message}")]
     NoSpace { message: String },
@@ -81,11 +71,11 @@ pub enum Kind {
     #[error("checksum mismatch: expected SHA-256 {expected}, got {got}")]
     Checksum { got: String, expected: String },
     /// The file exists, and overwriting was not allowed.
-    #[error("{volume_id} already exists{}", size_bytes.map_or_else(String::new, |size| format!(" ({size} bytes)")))]
-    Exists {
-        volume_id: String,
-        size_bytes: Option<u64>,
-    },
+    #[error(
+        "{volume_id} already exists{}",
+        size_bytes.map_or_else(String::new, |size| format!(" ({size} bytes)"))
+    )]
+    Exists { volume_id: String, size_bytes: Option<u64> },
     /// A Proxmox task failed.
     #[error("task {upid} failed with {status:?}; its log ends with:\n{}", log.join("\n"))]
     Task {
@@ -95,7 +85,10 @@ pub enum Kind {
         log: Vec<String>,
     },
     /// Proxmox rejected a parameter.
-    #[error("{message}: {}", fields.iter().map(|(name, text)| format!("{name}: {text}")).collect::<Vec<_>>().join("; "))]
+    #[error(
+        "{message}: {}",
+        fields.iter().map(|(name, text)| format!("{name}: {text}")).collect::<Vec<_>>().join("; ")
+    )]
     Parameter {
         /// The error of each rejected parameter.
         fields: BTreeMap<String, String>,
@@ -103,11 +96,7 @@ pub enum Kind {
     },
     /// The connection was lost during an upload.
     #[error("the connection was lost after {sent_bytes} of {total_bytes} bytes: {message}")]
-    Interrupted {
-        sent_bytes: u64,
-        total_bytes: u64,
-        message: String,
-    },
+    Interrupted { sent_bytes: u64, total_bytes: u64, message: String },
     #[error("{waiting_for} timed out")]
     Deadline { waiting_for: String },
     /// The transfer succeeded, but the storage does not list the file.
@@ -115,11 +104,7 @@ pub enum Kind {
     NotListed { volume_id: String },
     /// The transfer succeeded, but the storage lists the file with a different size.
     #[error("the storage lists {volume_id} with {found_bytes} bytes instead of {expected_bytes}")]
-    Size {
-        volume_id: String,
-        found_bytes: u64,
-        expected_bytes: u64,
-    },
+    Size { volume_id: String, found_bytes: u64, expected_bytes: u64 },
     /// The local file cannot be read, or is shorter than its declared size.
     #[error("the file to upload cannot be read")]
     Source { source: Arc<io::Error> },
@@ -199,43 +184,45 @@ impl Error {
     /// What the user should do next. Empty if there is no general advice.
     pub fn hint(&self) -> String {
         match &*self.kind {
-            Kind::Unreachable { .. } => {
-                "check that the node is running and that this machine can reach its API port.".to_owned()
-            }
+            Kind::Unreachable { .. } => "check that the node is running and that this machine can \
+                                         reach its API port."
+                .to_owned(),
             Kind::Fingerprint { presented } => format!(
-                "compare {presented} with the fingerprint in the node's web interface, and trust it \
-                 if they match."
+                "compare {presented} with the fingerprint in the node's web interface, and trust \
+                 it if they match."
             ),
             Kind::Certificate { presented, .. } => format!(
-                "trust the cluster's CA (/etc/pve/pve-root-ca.pem), or the fingerprint {presented} after comparing it with the node's."
+                "trust the cluster's CA (/etc/pve/pve-root-ca.pem), or the fingerprint \
+                 {presented} after comparing it with the node's."
             ),
             Kind::Expired { .. } => {
                 "create a new API token, or extend the expiry date of this one.".to_owned()
             }
-            Kind::Unauthorized { .. } => {
-                "check the user, realm, token ID and secret. A token has the form \
-                 USER@REALM!TOKENID=UUID.".to_owned()
-            }
+            Kind::Unauthorized { .. } => "check the user, realm, token ID and secret. A token has \
+                                          the form USER@REALM!TOKENID=UUID."
+                .to_owned(),
             Kind::Forbidden(missing) => format!(
-                "grant {missing}. With privilege separation, both the token and its user need \
-                 the privilege."
+                "grant {missing}. With privilege separation, both the token and its user need the \
+                 privilege."
             ),
-            Kind::StorageUnavailable { .. } => {
-                "enable the storage for this node, or bring its disk or network share back online."
-                    .to_owned()
-            }
+            Kind::StorageUnavailable { .. } => "enable the storage for this node, or bring its \
+                                                disk or network share back online."
+                .to_owned(),
             Kind::ContentType { content, .. } => format!(
                 "add {content} to the storage's content types, or use a file-based storage \
                  (directory, NFS, CIFS, CephFS or Btrfs)."
             ),
-            Kind::NoSpace { .. } => {
-                "free up space on the storage, and in /var/tmp on the node that receives the upload."
-                    .to_owned()
-            }
+            Kind::NoSpace { .. } => "free up space on the storage, and in /var/tmp on the node \
+                                     that receives the upload."
+                .to_owned(),
             Kind::Exists { volume_id, .. } => {
-                format!("choose another file name, delete {volume_id}, or allow it to be overwritten.")
+                format!(
+                    "choose another file name, delete {volume_id}, or allow it to be overwritten."
+                )
             }
-            Kind::Interrupted { .. } => "try again. The upload restarts from the beginning.".to_owned(),
+            Kind::Interrupted { .. } => {
+                "try again. The upload restarts from the beginning.".to_owned()
+            }
             Kind::SecondFactor => "use an API token.".to_owned(),
             _ => String::new(),
         }

@@ -88,9 +88,7 @@ impl Registries {
             what: what.to_owned(),
         };
         let Body::Image(mut body) = manifest.body else {
-            return Err(no_artifact(
-                "expected a single-file artifact, but found an index",
-            ));
+            return Err(no_artifact("expected a single-file artifact, but found an index"));
         };
         if body.layers.len() != 1 {
             return Err(no_artifact(
@@ -110,27 +108,20 @@ impl Registries {
 fn image(artifact: &Artifact, digest: Digest, size: u64) -> Image {
     let config = Descriptor::of(media_type::EMPTY, EMPTY_BLOB);
     let mut file = Descriptor::new(&artifact.media_type, digest, size);
-    file.annotations
-        .insert(TITLE.to_owned(), artifact.file_name.clone());
+    file.annotations.insert(TITLE.to_owned(), artifact.file_name.clone());
     let mut manifest = ImageManifest::new(config.clone(), vec![file.clone()]);
     manifest.artifact_type = Some(artifact.artifact_type.clone());
     manifest.annotations.clone_from(&artifact.annotations);
     let mut image = Image::new(Manifest::image(manifest));
     image.add_blob(&config, Content::Bytes(Bytes::from_static(EMPTY_BLOB)));
-    let content = Content::File {
-        path: artifact.path.clone(),
-        offset: 0,
-    };
+    let content = Content::File { path: artifact.path.clone(), offset: 0 };
     image.add_blob(&file, content);
     image
 }
 
 /// Streams a file to compute its digest and size.
 pub async fn hash(path: &std::path::Path, progress: &Progress) -> Result<(Digest, u64), Error> {
-    let failed = |source| Error::File {
-        path: path.to_owned(),
-        source,
-    };
+    let failed = |source| Error::File { path: path.to_owned(), source };
     let mut file = tokio::fs::File::open(path).await.map_err(failed)?;
     let total = file.metadata().await.map_err(failed)?.len();
     file.set_max_buf_size(CHUNK_BYTES);

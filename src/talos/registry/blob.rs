@@ -108,11 +108,7 @@ impl Registries {
             StatusCode::PARTIAL_CONTENT => 0,
             _ => return Err(self.unexpected_status(&call, response).await),
         };
-        Ok(Opened {
-            response,
-            context,
-            skip,
-        })
+        Ok(Opened { response, context, skip })
     }
 
     /// Streams a blob to `writer` and verifies its digest. An interrupted download is resumed.
@@ -146,10 +142,7 @@ impl Registries {
                     writer
                         .write_all(&chunk)
                         .await
-                        .map_err(|source| Error::Write {
-                            context: context.clone(),
-                            source,
-                        })?;
+                        .map_err(|source| Error::Write { context: context.clone(), source })?;
                     meter.add(chunk.len() as u64);
                 }
                 Ok(())
@@ -165,10 +158,7 @@ impl Registries {
                 }
             }
         };
-        writer.flush().await.map_err(|source| Error::Write {
-            context: context.clone(),
-            source,
-        })?;
+        writer.flush().await.map_err(|source| Error::Write { context: context.clone(), source })?;
         let found = hasher.finish();
         if received != descriptor.size || found != descriptor.digest {
             return Err(mismatch(&context, descriptor, found.to_string()));
@@ -193,20 +183,12 @@ impl Registries {
             if self.has_blob(repository, descriptor, Access::Push).await? {
                 break;
             }
-            let Some(location) = self
-                .start_upload(repository, descriptor, mount_from)
-                .await?
+            let Some(location) = self.start_upload(repository, descriptor, mount_from).await?
             else {
                 break;
             };
-            let mut upload = Upload {
-                registries: self,
-                repository,
-                descriptor,
-                content,
-                meter,
-                location,
-            };
+            let mut upload =
+                Upload { registries: self, repository, descriptor, content, meter, location };
             match upload.run(&mut failures).await {
                 Ok(()) => break,
                 Err(Recovery::RetryLater(error)) => {
@@ -242,13 +224,7 @@ impl Registries {
             Ok(url)
         };
         let what = format!("start uploading {} to {repository}", descriptor.digest);
-        let mut call = Call::new(
-            Method::POST,
-            url(mount_from)?,
-            repository,
-            Access::Push,
-            what,
-        );
+        let mut call = Call::new(Method::POST, url(mount_from)?, repository, Access::Push, what);
         call.also = mount_from;
         let mut result = self.send(&call).await;
         let is_refused = match &result {
@@ -274,19 +250,15 @@ impl Registries {
 /// The URL at which an upload continues. It may be relative and carries the registry's own state,
 /// so it is resolved but not otherwise changed.
 fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
-    let wrong = |what: &str| Error::Protocol {
-        context: call.context(),
-        what: what.to_owned(),
-    };
+    let wrong = |what: &str| Error::Protocol { context: call.context(), what: what.to_owned() };
     let location = response
         .headers()
         .get(LOCATION)
         .and_then(|value| value.to_str().ok())
         .ok_or_else(|| wrong("the upload response has no Location header"))?;
     let base = response.url();
-    let mut url = base
-        .join(location)
-        .map_err(|_| wrong("the upload Location is not a valid URL"))?;
+    let mut url =
+        base.join(location).map_err(|_| wrong("the upload Location is not a valid URL"))?;
     if base.scheme() == "https" && url.scheme() == "http" {
         // The registry is behind a TLS proxy that it does not know about.
         let mut secure = url.clone();
@@ -300,11 +272,7 @@ fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
 }
 
 fn mismatch(context: &RequestContext, descriptor: &Descriptor, found: String) -> Error {
-    Error::DigestMismatch {
-        context: context.clone(),
-        expected: descriptor.digest,
-        found,
-    }
+    Error::DigestMismatch { context: context.clone(), expected: descriptor.digest, found }
 }
 
 /// How to proceed after a failed upload.
@@ -319,10 +287,7 @@ enum Recovery {
 
 /// Whether the registry expects a different offset, or has forgotten the upload.
 fn is_gap(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::Refused { status: 416, .. } | Error::NotFound { .. }
-    )
+    matches!(error, Error::Refused { status: 416, .. } | Error::NotFound { .. })
 }
 
 /// An upload in progress.
@@ -365,11 +330,7 @@ impl Upload<'_> {
             self.meter.set(offset);
         }
         self.finish().await.map_err(|error| {
-            if error.is_transient() {
-                Recovery::RetryLater(error)
-            } else {
-                Recovery::GiveUp(error)
-            }
+            if error.is_transient() { Recovery::RetryLater(error) } else { Recovery::GiveUp(error) }
         })
     }
 
@@ -417,10 +378,7 @@ impl Upload<'_> {
     async fn stream(&self, call: &Call<'_>, offset: u64) -> Result<Response, Error> {
         let slot = Slot::default();
         let meter = self.meter.clone();
-        let body = self
-            .content
-            .body(self.descriptor, offset, meter, slot.clone())
-            .await?;
+        let body = self.content.body(self.descriptor, offset, meter, slot.clone()).await?;
         let sent = self.registries.send_once(call, Some(body));
         let result = self.watch(call, sent).await;
         let unreadable = slot.lock().expect("no panic while it is locked").take();
@@ -472,9 +430,7 @@ impl Upload<'_> {
 
     async fn finish(&self) -> Result<(), Error> {
         let mut call = self.call(Method::PUT, "upload");
-        call.url
-            .query_pairs_mut()
-            .append_pair("digest", &self.descriptor.digest.to_string());
+        call.url.query_pairs_mut().append_pair("digest", &self.descriptor.digest.to_string());
         let response = self.registries.send(&call).await?;
         if response.status().is_success() {
             return Ok(());
@@ -483,21 +439,11 @@ impl Upload<'_> {
         let retry_after = response::retry_after(response.headers());
         let error_body = response::read_error_body(response).await;
         if error_body.has("DIGEST_INVALID") || error_body.has("SIZE_INVALID") {
-            return Err(mismatch(
-                &call.context(),
-                self.descriptor,
-                error_body.message,
-            ));
+            return Err(mismatch(&call.context(), self.descriptor, error_body.message));
         }
         let who = self.registries.who(&call).await;
         let context = call.context();
-        Err(response::from_body(
-            status,
-            retry_after,
-            error_body,
-            context,
-            who,
-        ))
+        Err(response::from_body(status, retry_after, error_body, context, who))
     }
 
     /// Cancels the upload. If that fails too, the registry eventually garbage-collects it.

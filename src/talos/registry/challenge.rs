@@ -8,10 +8,7 @@ pub(crate) enum Challenge {
     /// A username and password on each request.
     Basic,
     /// A token that is fetched from `realm`.
-    Bearer {
-        realm: String,
-        service: Option<String>,
-    },
+    Bearer { realm: String, service: Option<String> },
 }
 
 /// Parses the challenges of one header in order, skipping unsupported schemes.
@@ -75,10 +72,7 @@ mod tests {
     use super::*;
 
     fn bearer(realm: &str, service: Option<&str>) -> Challenge {
-        Challenge::Bearer {
-            realm: realm.into(),
-            service: service.map(Into::into),
-        }
+        Challenge::Bearer { realm: realm.into(), service: service.map(Into::into) }
     }
 
     #[test]
@@ -96,20 +90,9 @@ mod tests {
 
     #[test]
     fn ignores_malformed_challenges() {
-        for header in [
-            "",
-            ",,",
-            "Bearer",
-            "Bearer realm",
-            "Bearer realm=\"",
-            "=",
-            "a=b",
-        ] {
+        for header in ["", ",,", "Bearer", "Bearer realm", "Bearer realm=\"", "=", "a=b"] {
             let found = challenges(header);
-            assert!(
-                found.is_empty() || header == "Bearer realm=\"",
-                "{header}: {found:?}"
-            );
+            assert!(found.is_empty() || header == "Bearer realm=\"", "{header}: {found:?}");
         }
     }
 }

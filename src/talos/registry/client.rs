@@ -120,10 +120,7 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) fn context(&self) -> RequestContext {
-        RequestContext {
-            host: self.repository.host().to_owned(),
-            what: self.what.clone(),
-        }
+        RequestContext { host: self.repository.host().to_owned(), what: self.what.clone() }
     }
 
     fn scopes(&self) -> Vec<String> {
@@ -140,10 +137,7 @@ impl Registries {
         let builder = || {
             dns::client_builder()
                 .connect_timeout(CONNECT_TIMEOUT)
-                .user_agent(concat!(
-                    "terraform-provider-etcd/",
-                    env!("CARGO_PKG_VERSION")
-                ))
+                .user_agent(concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION")))
                 .tls_backend_preconfigured(tls.clone())
                 .redirect(redirect::Policy::custom(follow))
         };
@@ -165,26 +159,19 @@ impl Registries {
 
     pub(crate) fn endpoint(&self, repository: &Repository) -> Result<Endpoint, Error> {
         let host = repository.host();
-        endpoint::endpoint(host, &self.settings().insecure).ok_or_else(|| Error::Host {
-            host: host.to_owned(),
-        })
+        endpoint::endpoint(host, &self.settings().insecure)
+            .ok_or_else(|| Error::Host { host: host.to_owned() })
     }
 
     /// The URL `…/v2/<name>/<rest>`.
     pub(crate) fn url(&self, repository: &Repository, rest: &str) -> Result<Url, Error> {
         let endpoint = self.endpoint(repository)?;
         let path = format!("v2/{}/{rest}", repository.name());
-        endpoint.base.join(&path).map_err(|_| Error::Host {
-            host: repository.host().to_owned(),
-        })
+        endpoint.base.join(&path).map_err(|_| Error::Host { host: repository.host().to_owned() })
     }
 
     fn client(&self, endpoint: &Endpoint) -> &reqwest::Client {
-        if endpoint.is_local {
-            &self.inner.direct
-        } else {
-            &self.inner.proxied
-        }
+        if endpoint.is_local { &self.inner.direct } else { &self.inner.proxied }
     }
 
     /// Sends a request, authenticates if challenged, and retries transient errors. Returns the
@@ -206,7 +193,7 @@ impl Registries {
                 }
                 Ok(response) if response.status() == StatusCode::UNAUTHORIZED => {
                     return Err(
-                        response::error(response, call.context(), self.who(call).await).await,
+                        response::error(response, call.context(), self.who(call).await).await
                     );
                 }
                 Ok(response) if is_transient(response.status()) => {
@@ -300,12 +287,10 @@ impl Registries {
             sent.await
         } else {
             let timeout = self.settings().timeout;
-            tokio::time::timeout(timeout, sent)
-                .await
-                .map_err(|_| Error::TimedOut {
-                    context: call.context(),
-                    seconds: timeout.as_secs(),
-                })?
+            tokio::time::timeout(timeout, sent).await.map_err(|_| Error::TimedOut {
+                context: call.context(),
+                seconds: timeout.as_secs(),
+            })?
         };
         result.map_err(|source| Error::Unreachable {
             context: call.context(),
@@ -387,9 +372,7 @@ impl Registries {
     /// Describes the credentials of this call, for messages.
     pub(crate) async fn who(&self, call: &Call<'_>) -> String {
         let known = self.inner.credentials.lock().await;
-        known
-            .get(call.repository)
-            .map_or_else(|| "this client".to_owned(), Credentials::who)
+        known.get(call.repository).map_or_else(|| "this client".to_owned(), Credentials::who)
     }
 
     /// Converts a response with an unexpected status to an error.
@@ -402,10 +385,7 @@ impl Registries {
 /// Follows redirects, because blobs are often served from cloud storage, but never from HTTPS to
 /// HTTP. reqwest drops the `Authorization` header when the server changes.
 fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
-    let was_secure = attempt
-        .previous()
-        .last()
-        .is_some_and(|url| url.scheme() == "https");
+    let was_secure = attempt.previous().last().is_some_and(|url| url.scheme() == "https");
     if was_secure && attempt.url().scheme() != "https" {
         attempt.error("the redirect downgrades from HTTPS to HTTP")
     } else if attempt.previous().len() > REDIRECTS {

@@ -70,10 +70,9 @@ impl Content {
                 let rest = bytes.slice(start..);
                 Ok(stream::once(async move { Ok(rest) }).boxed())
             }
-            Self::File {
-                path,
-                offset: start,
-            } => file(path.clone(), start + offset, descriptor.size - offset).await,
+            Self::File { path, offset: start } => {
+                file(path.clone(), start + offset, descriptor.size - offset).await
+            }
             Self::Remote(registries, repository) => {
                 let response = registries.open(repository, descriptor, offset).await?;
                 let timeout = registries.settings().timeout;
@@ -99,10 +98,7 @@ async fn file(
 ) -> Result<BoxStream<'static, Result<Bytes, Error>>, Error> {
     let failed = {
         let path = path.clone();
-        move |source| Error::File {
-            path: path.clone(),
-            source,
-        }
+        move |source| Error::File { path: path.clone(), source }
     };
     let mut file = tokio::fs::File::open(&path).await.map_err(&failed)?;
     file.seek(SeekFrom::Start(offset)).await.map_err(&failed)?;
@@ -115,11 +111,8 @@ async fn file(
             }
             let expected = usize::try_from(left).map_or(CHUNK_BYTES, |left| left.min(CHUNK_BYTES));
             let mut chunk = Vec::with_capacity(expected);
-            let read = (&mut file)
-                .take(expected as u64)
-                .read_buf(&mut chunk)
-                .await
-                .map_err(&failed)?;
+            let read =
+                (&mut file).take(expected as u64).read_buf(&mut chunk).await.map_err(&failed)?;
             if read == 0 {
                 return Err(failed(std::io::ErrorKind::UnexpectedEof.into()));
             }
@@ -150,20 +143,14 @@ mod tests {
             .map(|index| u8::try_from(index % 251).expect("below 251"))
             .collect();
         std::fs::write(&path, &whole).expect("written");
-        let slice = Content::File {
-            path: path.clone(),
-            offset: 10,
-        };
+        let slice = Content::File { path: path.clone(), offset: 10 };
         let size = CHUNK_BYTES as u64 + 50;
         let expected = &whole[10..CHUNK_BYTES + 60];
         assert_eq!(read(&slice, size, 0).await.expect("read"), expected);
         assert_eq!(read(&slice, size, 40).await.expect("read"), &expected[40..]);
         assert_eq!(read(&slice, size, size).await.expect("read"), b"");
         let short = read(&slice, whole.len() as u64, 0).await;
-        assert!(
-            matches!(short, Err(Error::File { .. })),
-            "the file is 10 bytes too short"
-        );
+        assert!(matches!(short, Err(Error::File { .. })), "the file is 10 bytes too short");
     }
 
     #[tokio::test]

@@ -51,9 +51,7 @@ impl FromStr for Digest {
             .filter(|digits| !digits.bytes().any(|byte| byte.is_ascii_uppercase()))
             .and_then(|digits| hex::decode(digits).ok())
             .and_then(|bytes| bytes.try_into().ok());
-        bytes.map(Self).ok_or_else(|| DigestError {
-            text: text.to_owned(),
-        })
+        bytes.map(Self).ok_or_else(|| DigestError { text: text.to_owned() })
     }
 }
 

@@ -13,11 +13,8 @@ pub(crate) struct Endpoint {
 /// The API of the registry `host`. It uses HTTPS unless the host is local or listed in `insecure`.
 pub(crate) fn endpoint(host: &str, insecure: &[String]) -> Option<Endpoint> {
     let is_local = ["localhost", "127.0.0.1", "[::1]"].contains(&name(host));
-    let scheme = if is_local || insecure.iter().any(|insecure| insecure == host) {
-        "http"
-    } else {
-        "https"
-    };
+    let scheme =
+        if is_local || insecure.iter().any(|insecure| insecure == host) { "http" } else { "https" };
     // Docker Hub serves its API under a different host name than its references use.
     let host = match host {
         "docker.io" | "index.docker.io" => "registry-1.docker.io",

@@ -23,11 +23,7 @@ pub enum ImageError {
     #[error("{} does not contain {name}", path.display())]
     Missing { path: PathBuf, name: String },
     #[error("{name} in {} is invalid: {reason}", path.display())]
-    Part {
-        path: PathBuf,
-        name: String,
-        reason: String,
-    },
+    Part { path: PathBuf, name: String, reason: String },
     /// A file does not match the digest in its name.
     #[error("{name} in {} is corrupted: its digest is {found}", path.display())]
     Corrupted {
@@ -39,10 +35,7 @@ pub enum ImageError {
     #[error(transparent)]
     Digest(#[from] DigestError),
     #[error("invalid manifest in {}", path.display())]
-    Manifest {
-        path: PathBuf,
-        source: ManifestError,
-    },
+    Manifest { path: PathBuf, source: ManifestError },
 }
 
 /// The operation that failed.
@@ -73,54 +66,33 @@ pub enum Error {
     #[error("failed to create the HTTP client")]
     Client { source: reqwest::Error },
     #[error("failed to look up the credentials for {host}")]
-    Credentials {
-        host: String,
-        source: CredentialsError,
-    },
+    Credentials { host: String, source: CredentialsError },
     /// The connection failed or was lost.
     #[error("{context}: {host} could not be reached", host = .context.host)]
-    Unreachable {
-        context: RequestContext,
-        source: reqwest::Error,
-    },
+    Unreachable { context: RequestContext, source: reqwest::Error },
     /// The connection stalled.
     #[error("{context}: {host} did not respond for {seconds} s", host = .context.host)]
-    TimedOut {
-        context: RequestContext,
-        seconds: u64,
-    },
+    TimedOut { context: RequestContext, seconds: u64 },
     /// The registry did not accept the credentials.
-    #[error("{context}: {host} did not authenticate {who}{}", suffix(.message), host = .context.host)]
-    Unauthorised {
-        context: RequestContext,
-        who: String,
-        message: String,
-    },
+    #[error(
+        "{context}: {host} did not authenticate {who}{}", suffix(.message), host = .context.host
+    )]
+    Unauthorised { context: RequestContext, who: String, message: String },
     /// The credentials lack a permission.
     #[error("{context}: {host} denied access to {who}{}", suffix(.message), host = .context.host)]
-    Denied {
-        context: RequestContext,
-        who: String,
-        message: String,
-    },
+    Denied { context: RequestContext, who: String, message: String },
     /// The registry does not allow the tag to be overwritten.
-    #[error("{host} does not allow the tag {reference} to be overwritten{}", suffix(.message), host = .reference.repository().host())]
-    Immutable {
-        reference: Box<Reference>,
-        message: String,
-    },
+    #[error(
+        "{host} does not allow the tag {reference} to be overwritten{}",
+        suffix(.message),
+        host = .reference.repository().host()
+    )]
+    Immutable { reference: Box<Reference>, message: String },
     /// The tag points to different content, and the caller did not allow overwriting it.
     #[error("{reference} points to different content: {found} instead of {expected}")]
-    OtherContent {
-        reference: Box<Reference>,
-        found: Digest,
-        expected: Digest,
-    },
+    OtherContent { reference: Box<Reference>, found: Digest, expected: Digest },
     #[error("{context}: not found{}", suffix(.message))]
-    NotFound {
-        context: RequestContext,
-        message: String,
-    },
+    NotFound { context: RequestContext, message: String },
     /// The content does not match its digest.
     #[error("{context}: digest mismatch: expected {expected}, got {found}")]
     DigestMismatch {
@@ -129,7 +101,11 @@ pub enum Error {
         /// The actual digest, or the registry's description of the mismatch.
         found: String,
     },
-    #[error("{context}: the rate limit of {host} was exceeded{}", retry_suffix(*.retry_after), host = .context.host)]
+    #[error(
+        "{context}: the rate limit of {host} was exceeded{}",
+        retry_suffix(*.retry_after),
+        host = .context.host
+    )]
     RateLimited {
         context: RequestContext,
         /// The delay that the registry requested, if any.
@@ -137,13 +113,13 @@ pub enum Error {
     },
     /// A 5xx status.
     #[error("{context}: {host} returned status {status}{}", suffix(.message), host = .context.host)]
-    Server {
-        context: RequestContext,
-        status: u16,
-        message: String,
-    },
+    Server { context: RequestContext, status: u16, message: String },
     /// Any other 4xx status.
-    #[error("{context}: {host} rejected the request with status {status}{}", suffix(.message), host = .context.host)]
+    #[error(
+        "{context}: {host} rejected the request with status {status}{}",
+        suffix(.message),
+        host = .context.host
+    )]
     Refused {
         context: RequestContext,
         status: u16,
@@ -153,22 +129,13 @@ pub enum Error {
     },
     /// The response violates the distribution specification.
     #[error("{context}: unexpected response from {host}: {what}", host = .context.host)]
-    Protocol {
-        context: RequestContext,
-        what: String,
-    },
+    Protocol { context: RequestContext, what: String },
     /// The token service would receive the credentials without TLS.
     #[error("{context}: {host} uses the token service {realm}, which would receive the credentials \
      unencrypted", host = .context.host)]
-    Realm {
-        context: RequestContext,
-        realm: String,
-    },
+    Realm { context: RequestContext, realm: String },
     #[error("{context}")]
-    Manifest {
-        context: RequestContext,
-        source: ManifestError,
-    },
+    Manifest { context: RequestContext, source: ManifestError },
     /// A local archive or layout is invalid.
     #[error(transparent)]
     Image(#[from] ImageError),
@@ -177,24 +144,15 @@ pub enum Error {
     File { path: PathBuf, source: io::Error },
     /// The destination of a download cannot be written.
     #[error("{context}: the download could not be written")]
-    Write {
-        context: RequestContext,
-        source: io::Error,
-    },
+    Write { context: RequestContext, source: io::Error },
 }
 
 fn suffix(message: &str) -> String {
-    if message.is_empty() {
-        String::new()
-    } else {
-        format!(": {message}")
-    }
+    if message.is_empty() { String::new() } else { format!(": {message}") }
 }
 
 fn retry_suffix(retry_after: Option<Duration>) -> String {
-    retry_after.map_or_else(String::new, |pause| {
-        format!(", retry in {} s", pause.as_secs())
-    })
+    retry_after.map_or_else(String::new, |pause| format!(", retry in {} s", pause.as_secs()))
 }
 
 impl Error {
@@ -256,20 +214,17 @@ impl Error {
                 context.host
             ),
             Self::Unreachable { context, .. } | Self::TimedOut { context, .. } => format!(
-                "check that {} is running and reachable from this machine. If it uses plain \
-                 HTTP, list it as insecure.",
+                "check that {} is running and reachable from this machine. If it uses plain HTTP, \
+                 list it as insecure.",
                 context.host
             ),
             Self::Unauthorised { context, .. } => format!(
-                "log in with `docker login {0}` or `podman login {0}`, or configure the file \
-                 that holds the credentials.",
+                "log in with `docker login {0}` or `podman login {0}`, or configure the file that \
+                 holds the credentials.",
                 context.host
             ),
             Self::Denied { context, who, .. } => {
-                format!(
-                    "grant {who} permission for this operation on {}.",
-                    context.host
-                )
+                format!("grant {who} permission for this operation on {}.", context.host)
             }
             Self::Immutable { .. } => {
                 "choose another tag, because this one is immutable.".to_owned()
@@ -287,16 +242,12 @@ impl Error {
             Self::Server { context, .. } => {
                 format!("try again later, or check the logs of {}.", context.host)
             }
-            Self::DigestMismatch { .. } => {
-                "the content was not used. Check whether the file changed during the transfer, \
-                 and otherwise check the registry's storage for corruption."
-                    .to_owned()
-            }
+            Self::DigestMismatch { .. } => "the content was not used. Check whether the file \
+                                            changed during the transfer, and otherwise check the \
+                                            registry's storage for corruption."
+                .to_owned(),
             Self::Realm { context, .. } => {
-                format!(
-                    "configure {} with an HTTPS URL for its token service.",
-                    context.host
-                )
+                format!("configure {} with an HTTPS URL for its token service.", context.host)
             }
             _ => return None,
         })
@@ -309,9 +260,7 @@ fn is_certificate(error: &(dyn StdError + 'static)) -> bool {
         return matches!(error, rustls::Error::InvalidCertificate(_));
     }
     // `io::Error::source` skips the wrapped error and returns that error's source.
-    let wrapped = error
-        .downcast_ref::<io::Error>()
-        .and_then(io::Error::get_ref);
+    let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
     match wrapped {
         Some(wrapped) => is_certificate(wrapped),
         None => error.source().is_some_and(is_certificate),

@@ -24,12 +24,7 @@ pub struct Image {
 
 impl Image {
     pub(crate) fn new(root: Manifest) -> Self {
-        Self {
-            root,
-            children: Vec::new(),
-            blobs: Vec::new(),
-            mount_from: None,
-        }
+        Self { root, children: Vec::new(), blobs: Vec::new(), mount_from: None }
     }
 
     /// Adds a blob unless it is already listed.
@@ -68,9 +63,6 @@ impl Image {
 
     /// The total size of all blobs.
     pub fn size_bytes(&self) -> u64 {
-        self.blobs
-            .iter()
-            .map(|(descriptor, _)| descriptor.size)
-            .sum()
+        self.blobs.iter().map(|(descriptor, _)| descriptor.size).sum()
     }
 }

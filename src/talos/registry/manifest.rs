@@ -22,9 +22,9 @@ pub mod media_type {
     /// The `Accept` header for manifests. Without it, some registries convert the manifest or
     /// return 404.
     pub(crate) const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, \
-        application/vnd.oci.image.index.v1+json, \
-        application/vnd.docker.distribution.manifest.v2+json, \
-        application/vnd.docker.distribution.manifest.list.v2+json";
+                                       application/vnd.oci.image.index.v1+json, \
+                                       application/vnd.docker.distribution.manifest.v2+json, \
+                                       application/vnd.docker.distribution.manifest.list.v2+json";
 }
 
 pub(crate) const EMPTY_BLOB: &[u8] = b"{}";
@@ -137,10 +137,7 @@ pub enum ManifestError {
     #[error("the media type {media_type:?} is neither an image nor an index")]
     Type { media_type: String },
     #[error("failed to parse {media_type}")]
-    Parse {
-        media_type: String,
-        source: serde_json::Error,
-    },
+    Parse { media_type: String, source: serde_json::Error },
 }
 
 impl Manifest {
@@ -154,11 +151,9 @@ impl Manifest {
             #[serde(default)]
             manifests: Option<serde::de::IgnoredAny>,
         }
-        let probe: Probe =
-            serde_json::from_slice(&bytes).map_err(|source| ManifestError::Parse {
-                media_type: declared.unwrap_or("a manifest").to_owned(),
-                source,
-            })?;
+        let probe: Probe = serde_json::from_slice(&bytes).map_err(|source| {
+            ManifestError::Parse { media_type: declared.unwrap_or("a manifest").to_owned(), source }
+        })?;
         // Ignore parameters and unknown types, because some proxies send text/plain.
         let declared = declared
             .map(|declared| declared.split(';').next().unwrap_or_default().trim())
@@ -169,10 +164,7 @@ impl Manifest {
             (None, None) if probe.manifests.is_some() => media_type::INDEX.to_owned(),
             (None, None) => media_type::MANIFEST.to_owned(),
         };
-        let failed = |source| ManifestError::Parse {
-            media_type: media_type.clone(),
-            source,
-        };
+        let failed = |source| ManifestError::Parse { media_type: media_type.clone(), source };
         let body = match media_type.as_str() {
             media_type::MANIFEST | media_type::DOCKER_MANIFEST => {
                 Body::Image(serde_json::from_slice(&bytes).map_err(failed)?)
@@ -182,11 +174,7 @@ impl Manifest {
             }
             _ => return Err(ManifestError::Type { media_type }),
         };
-        Ok(Self {
-            bytes,
-            media_type,
-            body,
-        })
+        Ok(Self { bytes, media_type, body })
     }
 
     /// Serializes an image manifest deterministically.
@@ -227,13 +215,8 @@ impl Manifest {
 }
 
 fn is_manifest(media_type: &str) -> bool {
-    [
-        media_type::MANIFEST,
-        media_type::INDEX,
-        media_type::DOCKER_MANIFEST,
-        media_type::DOCKER_INDEX,
-    ]
-    .contains(&media_type)
+    [media_type::MANIFEST, media_type::INDEX, media_type::DOCKER_MANIFEST, media_type::DOCKER_INDEX]
+        .contains(&media_type)
 }
 
 /// Whether two manifests have the same artifact type, configuration and layers. Annotations and
@@ -242,11 +225,7 @@ pub(crate) fn is_same_image(one: &ImageManifest, other: &ImageManifest) -> bool 
     one.artifact_type == other.artifact_type
         && one.config.digest == other.config.digest
         && one.layers.len() == other.layers.len()
-        && one
-            .layers
-            .iter()
-            .zip(&other.layers)
-            .all(|(one, other)| one.digest == other.digest)
+        && one.layers.iter().zip(&other.layers).all(|(one, other)| one.digest == other.digest)
 }
 
 #[cfg(test)]
@@ -267,10 +246,11 @@ mod tests {
             String::from_utf8(manifest.bytes.clone()).expect("JSON is text"),
             "{\"schemaVersion\":2,\"mediaType\":\"application/vnd.oci.image.manifest.v1+json\",\
              \"config\":{\"mediaType\":\"application/vnd.oci.image.config.v1+json\",\
-             \"digest\":\"sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a\",\
-             \"size\":2},\"layers\":[{\"mediaType\":\"application/vnd.oci.image.layer.v1.tar+gzip\",\
-             \"digest\":\"sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855\",\
-             \"size\":0}]}"
+             \"digest\":\"sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a\"\
+             ,\"size\":2},\"layers\":[{\"mediaType\":\"application/\
+             vnd.oci.image.layer.v1.tar+gzip\",\
+             \"digest\":\"sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855\"\
+             ,\"size\":0}]}"
         );
         let read = Manifest::parse(manifest.bytes.clone(), None).expect("our own");
         assert_eq!(read, manifest);
@@ -284,10 +264,7 @@ mod tests {
         let read = Manifest::parse(bytes.clone(), Some("text/plain; charset=utf-8"));
         assert_eq!(read.expect("an image").media_type, media_type::MANIFEST);
         let read = Manifest::parse(bytes, Some(media_type::DOCKER_MANIFEST));
-        assert_eq!(
-            read.expect("an image").media_type,
-            media_type::DOCKER_MANIFEST
-        );
+        assert_eq!(read.expect("an image").media_type, media_type::DOCKER_MANIFEST);
         let index = br#"{"schemaVersion":2,"manifests":[]}"#.to_vec();
         let read = Manifest::parse(index, None).expect("an index");
         assert_eq!(read.media_type, media_type::INDEX);
@@ -295,11 +272,9 @@ mod tests {
 
     #[test]
     fn rejects_unsupported_manifests() {
-        let schema1 = br#"{"schemaVersion":1,"mediaType":"application/vnd.docker.distribution.manifest.v1+json"}"#;
-        assert!(matches!(
-            Manifest::parse(schema1.to_vec(), None),
-            Err(ManifestError::Type { .. })
-        ));
+        let schema1 = br#"{"schemaVersion":1,
+            "mediaType":"application/vnd.docker.distribution.manifest.v1+json"}"#;
+        assert!(matches!(Manifest::parse(schema1.to_vec(), None), Err(ManifestError::Type { .. })));
         assert!(Manifest::parse(b"<html>".to_vec(), None).is_err());
     }
 

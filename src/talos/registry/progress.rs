@@ -85,10 +85,7 @@ impl Meter {
 
     fn report(&self) {
         if let Some(listener) = &self.progress.0 {
-            listener(Transferred {
-                done: self.done(),
-                total: self.total,
-            });
+            listener(Transferred { done: self.done(), total: self.total });
         }
     }
 }

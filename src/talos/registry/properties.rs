@@ -17,17 +17,13 @@ fn a_reference_is_split_into_the_parts_it_was_built_from() {
         let name = random.list(1..=4, Generator::word).join(separator);
         let tag = format!("v{}", random.string("aZ09_.-", 0..=127));
         let digest = Digest::of(&random.bytes(0..=4));
-        let (tag, digest) = (
-            random.flag().then_some(tag),
-            random.flag().then_some(digest),
-        );
+        let (tag, digest) = (random.flag().then_some(tag), random.flag().then_some(digest));
         (host, name, tag, digest)
     };
     check(500, generate, |(host, name, tag, digest)| {
         let text = format!(
             "{host}/{name}{}{}",
-            tag.as_ref()
-                .map_or_else(String::new, |tag| format!(":{tag}")),
+            tag.as_ref().map_or_else(String::new, |tag| format!(":{tag}")),
             digest.map_or_else(String::new, |digest| format!("@{digest}"))
         );
         let reference: Reference = text.parse().expect("a reference");

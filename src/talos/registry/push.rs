@@ -63,8 +63,7 @@ impl Registries {
         let meter = Arc::new(Meter::new(progress, image.size_bytes()));
         let mount_from = image.mount_from.as_ref();
         for (descriptor, content) in &image.blobs {
-            self.push_blob(repository, descriptor, content, mount_from, &meter)
-                .await?;
+            self.push_blob(repository, descriptor, content, mount_from, &meter).await?;
         }
         for child in &image.children {
             self.put(&repository.at(child.digest()), child).await?;
@@ -73,19 +72,13 @@ impl Registries {
         let outcome = match tag_content {
             TagContent::Nothing => Outcome::Created,
             TagContent::Same(digest) => {
-                return Ok(Pushed {
-                    digest,
-                    outcome: Outcome::Adopted,
-                });
+                return Ok(Pushed { digest, outcome: Outcome::Adopted });
             }
             TagContent::Other(found) if overwrite => Outcome::Replaced(found),
             TagContent::Other(found) => return Err(other(image, to, found)),
         };
         self.put(to, &image.root).await?;
-        Ok(Pushed {
-            digest: image.digest(),
-            outcome,
-        })
+        Ok(Pushed { digest: image.digest(), outcome })
     }
 
     /// Returns the result early if the tag's current content already determines it.
@@ -96,10 +89,7 @@ impl Registries {
         overwrite: bool,
     ) -> Result<Option<Pushed>, Error> {
         match self.tag_content(image, to).await? {
-            TagContent::Same(digest) => Ok(Some(Pushed {
-                digest,
-                outcome: Outcome::Adopted,
-            })),
+            TagContent::Same(digest) => Ok(Some(Pushed { digest, outcome: Outcome::Adopted })),
             TagContent::Other(found) if !overwrite => Err(other(image, to, found)),
             TagContent::Other(_) | TagContent::Nothing => Ok(None),
         }
@@ -149,13 +139,9 @@ impl Registries {
                     if ours.digest == theirs.digest {
                         continue;
                     }
-                    let ours = image
-                        .children
-                        .iter()
-                        .find(|child| child.digest() == ours.digest);
-                    let theirs = self
-                        .read_with(&repository.at(theirs.digest), Access::Push)
-                        .await?;
+                    let ours = image.children.iter().find(|child| child.digest() == ours.digest);
+                    let theirs =
+                        self.read_with(&repository.at(theirs.digest), Access::Push).await?;
                     let is_same = match (ours, theirs) {
                         (Some(ours), Some(theirs)) => match (&ours.body, &theirs.body) {
                             (Body::Image(ours), Body::Image(theirs)) => is_same_image(ours, theirs),
@@ -228,9 +214,5 @@ impl Registries {
 }
 
 fn other(image: &Image, to: &Reference, found: Digest) -> Error {
-    Error::OtherContent {
-        reference: Box::new(to.clone()),
-        found,
-        expected: image.digest(),
-    }
+    Error::OtherContent { reference: Box::new(to.clone()), found, expected: image.digest() }
 }

@@ -84,19 +84,11 @@ impl Repository {
 
     pub fn tagged(&self, tag: &str) -> Result<Reference, ReferenceError> {
         check_tag(tag)?;
-        Ok(Reference {
-            repository: self.clone(),
-            tag: Some(tag.to_owned()),
-            digest: None,
-        })
+        Ok(Reference { repository: self.clone(), tag: Some(tag.to_owned()), digest: None })
     }
 
     pub fn at(&self, digest: Digest) -> Reference {
-        Reference {
-            repository: self.clone(),
-            tag: None,
-            digest: Some(digest),
-        }
+        Reference { repository: self.clone(), tag: None, digest: Some(digest) }
     }
 }
 
@@ -129,9 +121,7 @@ impl FromStr for Repository {
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
         let reference: Reference = text.parse()?;
         if reference.tag.is_some() || reference.digest.is_some() {
-            return Err(ReferenceError::NotBare {
-                text: text.to_owned(),
-            });
+            return Err(ReferenceError::NotBare { text: text.to_owned() });
         }
         Ok(reference.repository)
     }
@@ -142,9 +132,7 @@ impl FromStr for Reference {
 
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
         if text.contains("://") {
-            return Err(ReferenceError::Scheme {
-                text: text.to_owned(),
-            });
+            return Err(ReferenceError::Scheme { text: text.to_owned() });
         }
         let (rest, digest) = match text.split_once('@') {
             Some((rest, digest)) => (rest, Some(digest.parse()?)),
@@ -153,9 +141,7 @@ impl FromStr for Reference {
         let (host, rest) = rest
             .split_once('/')
             .filter(|(host, _)| is_host(host))
-            .ok_or_else(|| ReferenceError::NoHost {
-                text: text.to_owned(),
-            })?;
+            .ok_or_else(|| ReferenceError::NoHost { text: text.to_owned() })?;
         check_host(host)?;
         let (name, tag) = match rest.split_once(':') {
             Some((name, tag)) => (name, Some(tag)),
@@ -164,18 +150,12 @@ impl FromStr for Reference {
         check_name(name, text, host.len() + 1)?;
         if let Some(tag) = tag {
             if tag.is_empty() {
-                return Err(ReferenceError::Empty {
-                    part: "tag",
-                    text: text.to_owned(),
-                });
+                return Err(ReferenceError::Empty { part: "tag", text: text.to_owned() });
             }
             check_tag(tag)?;
         }
         Ok(Self {
-            repository: Repository {
-                host: host.to_owned(),
-                name: name.to_owned(),
-            },
+            repository: Repository { host: host.to_owned(), name: name.to_owned() },
             tag: tag.map(str::to_owned),
             digest,
         })
@@ -209,29 +189,19 @@ fn is_host(text: &str) -> bool {
 fn check_host(host: &str) -> Result<(), ReferenceError> {
     let allowed =
         |character: char| character.is_ascii_alphanumeric() || ".-:[]".contains(character);
-    characters(
-        "host",
-        host,
-        allowed,
-        "letters, digits, \".\", \"-\", and a port after \":\"",
-    )
+    characters("host", host, allowed, "letters, digits, \".\", \"-\", and a port after \":\"")
 }
 
-/// Segments of `[a-z0-9]+` joined by one `.`, one or two `_`, or any number of `-` (distribution-spec, "Pulling manifests").
+/// Segments of `[a-z0-9]+` joined by one `.`, one or two `_`, or any number of `-`
+/// (distribution-spec, "Pulling manifests").
 fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), ReferenceError> {
     const RULE: &str =
         "lowercase letters and digits, separated by \".\", \"_\", \"__\", \"-\" or \"/\"";
     if name.is_empty() {
-        return Err(ReferenceError::Empty {
-            part: "name",
-            text: whole.to_owned(),
-        });
+        return Err(ReferenceError::Empty { part: "name", text: whole.to_owned() });
     }
     if name.split('/').any(str::is_empty) {
-        return Err(ReferenceError::Empty {
-            part: "path component",
-            text: whole.to_owned(),
-        });
+        return Err(ReferenceError::Empty { part: "path component", text: whole.to_owned() });
     }
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     characters(
@@ -286,10 +256,7 @@ fn check_tag(tag: &str) -> Result<(), ReferenceError> {
     const RULE: &str =
         "letters, digits and \"_\", and after the first character also \".\" and \"-\"";
     if tag.is_empty() {
-        return Err(ReferenceError::Empty {
-            part: "tag",
-            text: tag.to_owned(),
-        });
+        return Err(ReferenceError::Empty { part: "tag", text: tag.to_owned() });
     }
     characters(
         "tag",
@@ -323,11 +290,7 @@ fn characters(
     is_allowed: impl Fn(char) -> bool,
     rule: &'static str,
 ) -> Result<(), ReferenceError> {
-    match text
-        .chars()
-        .enumerate()
-        .find(|(_, character)| !is_allowed(*character))
-    {
+    match text.chars().enumerate().find(|(_, character)| !is_allowed(*character)) {
         None => Ok(()),
         Some((index, character)) => Err(ReferenceError::Character {
             part,
@@ -346,11 +309,7 @@ mod tests {
     fn parsed(text: &str) -> (String, String, Option<String>, Option<Digest>) {
         let reference: Reference = text.parse().expect(text);
         assert_eq!(reference.to_string(), text);
-        let Reference {
-            repository,
-            tag,
-            digest,
-        } = reference;
+        let Reference { repository, tag, digest } = reference;
         (repository.host, repository.name, tag, digest)
     }
 
@@ -377,15 +336,9 @@ mod tests {
     #[test]
     fn names_the_invalid_character() {
         let text = refusal("ghcr.io/x/y:v1.12.0+frr");
-        assert!(
-            text.starts_with("'+', character 8 of the tag \"v1.12.0+frr\""),
-            "{text}"
-        );
+        assert!(text.starts_with("'+', character 8 of the tag \"v1.12.0+frr\""), "{text}");
         let text = refusal("ghcr.io/x/Talos:v1");
-        assert!(
-            text.starts_with("'T', character 3 of the name \"x/Talos\""),
-            "{text}"
-        );
+        assert!(text.starts_with("'T', character 3 of the name \"x/Talos\""), "{text}");
         let text = refusal("ghcr.io/x/a..b:v1");
         assert!(text.starts_with("'.', character 4 of the name"), "{text}");
         let text = refusal("ghcr.io/x/a___b:v1");

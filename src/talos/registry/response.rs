@@ -60,15 +60,8 @@ impl ErrorBody {
         }
         let text = String::from_utf8_lossy(body);
         // An HTML error page from a proxy has no useful content.
-        let text = if text.trim_start().starts_with('<') {
-            ""
-        } else {
-            text.trim()
-        };
-        Self {
-            codes: Vec::new(),
-            message: one_line(text),
-        }
+        let text = if text.trim_start().starts_with('<') { "" } else { text.trim() };
+        Self { codes: Vec::new(), message: one_line(text) }
     }
 
     pub(crate) fn has(&self, code: &str) -> bool {
@@ -83,10 +76,7 @@ impl ErrorBody {
         let message = self.message.to_ascii_lowercase();
         let phrases = ["immutable", "cannot be overwritten", "already exists"];
         phrases.iter().any(|words| message.contains(words))
-            || matches!(
-                status,
-                StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED
-            )
+            || matches!(status, StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED)
     }
 }
 
@@ -94,13 +84,7 @@ impl ErrorBody {
 fn one_line(text: &str) -> String {
     let mut line: String = text
         .chars()
-        .map(|character| {
-            if character.is_control() {
-                ' '
-            } else {
-                character
-            }
-        })
+        .map(|character| if character.is_control() { ' ' } else { character })
         .take(MAX_QUOTED_CHARS)
         .collect();
     if text.chars().count() > MAX_QUOTED_CHARS {
@@ -155,45 +139,19 @@ pub(crate) fn from_body(
     let ErrorBody { codes, message } = error_body;
     let is = |code: &str| codes.iter().any(|known| known == code);
     match status {
-        StatusCode::UNAUTHORIZED => Error::Unauthorised {
-            context,
-            who,
-            message,
-        },
-        StatusCode::FORBIDDEN => Error::Denied {
-            context,
-            who,
-            message,
-        },
+        StatusCode::UNAUTHORIZED => Error::Unauthorised { context, who, message },
+        StatusCode::FORBIDDEN => Error::Denied { context, who, message },
         StatusCode::NOT_FOUND => Error::NotFound { context, message },
-        StatusCode::TOO_MANY_REQUESTS => Error::RateLimited {
-            context,
-            retry_after,
-        },
-        _ if is("TOOMANYREQUESTS") => Error::RateLimited {
-            context,
-            retry_after,
-        },
-        _ if is("DENIED") => Error::Denied {
-            context,
-            who,
-            message,
-        },
-        status if status.is_server_error() => Error::Server {
-            context,
-            status: status.as_u16(),
-            message,
-        },
-        status if status.is_client_error() => Error::Refused {
-            context,
-            status: status.as_u16(),
-            codes,
-            message,
-        },
-        status => Error::Protocol {
-            context,
-            what: format!("status {}", status.as_u16()),
-        },
+        StatusCode::TOO_MANY_REQUESTS => Error::RateLimited { context, retry_after },
+        _ if is("TOOMANYREQUESTS") => Error::RateLimited { context, retry_after },
+        _ if is("DENIED") => Error::Denied { context, who, message },
+        status if status.is_server_error() => {
+            Error::Server { context, status: status.as_u16(), message }
+        }
+        status if status.is_client_error() => {
+            Error::Refused { context, status: status.as_u16(), codes, message }
+        }
+        status => Error::Protocol { context, what: format!("status {}", status.as_u16()) },
     }
 }
 
@@ -232,13 +190,11 @@ mod tests {
     #[test]
     fn parses_standard_and_nonstandard_error_bodies() {
         let error_body = ErrorBody::parse(
-            br#"{"errors":[{"code":"DENIED","message":"requested access\nis denied","detail":null},{"code":"UNKNOWN"}]}"#,
+            br#"{"errors":[{"code":"DENIED","message":"requested access\nis denied","detail":null},
+            {"code":"UNKNOWN"}]}"#,
         );
         assert!(error_body.has("DENIED"));
-        assert_eq!(
-            error_body.message,
-            "DENIED (requested access is denied); UNKNOWN"
-        );
+        assert_eq!(error_body.message, "DENIED (requested access is denied); UNKNOWN");
         let error_body = ErrorBody::parse(b"schematic not found\n");
         assert_eq!(error_body.message, "schematic not found");
         assert_eq!(ErrorBody::parse(b"<html>502</html>").message, "");
@@ -262,10 +218,7 @@ mod tests {
         ];
         for (status, body) in phrases {
             let status = StatusCode::from_u16(status).expect("a status");
-            assert!(
-                ErrorBody::parse(body.as_bytes()).is_immutable(status),
-                "{body}"
-            );
+            assert!(ErrorBody::parse(body.as_bytes()).is_immutable(status), "{body}");
         }
         let other = ErrorBody::parse(br#"{"errors":[{"code":"MANIFEST_INVALID","message":"no"}]}"#);
         assert!(!other.is_immutable(StatusCode::BAD_REQUEST));
@@ -281,10 +234,7 @@ mod tests {
             retry_after(&headers)
         };
         assert_eq!(after("7"), Some(Duration::from_secs(7)));
-        assert_eq!(
-            after("Sun, 06 Nov 1994 08:50:07 GMT"),
-            Some(Duration::from_secs(30))
-        );
+        assert_eq!(after("Sun, 06 Nov 1994 08:50:07 GMT"), Some(Duration::from_secs(30)));
         assert_eq!(after("Sun, 06 Nov 1994 08:49:07 GMT"), Some(Duration::ZERO));
         assert_eq!(after("soon"), None);
     }
@@ -292,10 +242,7 @@ mod tests {
     #[test]
     fn maps_each_status_to_an_error() {
         let kind = |status: u16, body: &str| {
-            let context = RequestContext {
-                host: "a.example".into(),
-                what: "read".into(),
-            };
+            let context = RequestContext { host: "a.example".into(), what: "read".into() };
             let status = StatusCode::from_u16(status).expect("a status");
             let error_body = ErrorBody::parse(body.as_bytes());
             from_body(status, None, error_body, context, "user \"u\"".into())
@@ -309,9 +256,6 @@ mod tests {
         assert!(matches!(kind(302, ""), Error::Protocol { .. }));
         let denied = r#"{"errors":[{"code":"DENIED","message":"no"}]}"#;
         let text = kind(400, denied).to_string();
-        assert_eq!(
-            text,
-            "failed to read: a.example denied access to user \"u\": DENIED (no)"
-        );
+        assert_eq!(text, "failed to read: a.example denied access to user \"u\": DENIED (no)");
     }
 }

@@ -117,14 +117,10 @@ impl Registries {
                 Ok(Some(bytes))
             };
             let bytes = match tokio::time::timeout(timeout, body).await {
-                Err(_) => Err(Error::TimedOut {
-                    context: call.context(),
-                    seconds: timeout.as_secs(),
-                }),
-                Ok(Err(source)) => Err(Error::Unreachable {
-                    context: call.context(),
-                    source,
-                }),
+                Err(_) => {
+                    Err(Error::TimedOut { context: call.context(), seconds: timeout.as_secs() })
+                }
+                Ok(Err(source)) => Err(Error::Unreachable { context: call.context(), source }),
                 Ok(Ok(None)) => Err(Error::Protocol {
                     context: call.context(),
                     what: format!("the manifest is larger than {MAX_MANIFEST_BYTES} bytes"),
@@ -183,13 +179,7 @@ impl Registries {
         }
         let who = self.who(&call).await;
         let context = call.context();
-        Err(response::from_body(
-            status,
-            retry_after,
-            error_body,
-            context,
-            who,
-        ))
+        Err(response::from_body(status, retry_after, error_body, context, who))
     }
 
     fn manifest_call<'a>(
@@ -224,13 +214,9 @@ fn checked(
             found: found.to_string(),
         });
     }
-    let declared = headers
-        .get(CONTENT_TYPE)
-        .and_then(|value| value.to_str().ok());
-    Manifest::parse(bytes, declared).map_err(|source| Error::Manifest {
-        context: call.context(),
-        source,
-    })
+    let declared = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    Manifest::parse(bytes, declared)
+        .map_err(|source| Error::Manifest { context: call.context(), source })
 }
 
 fn digest_of(headers: &HeaderMap) -> Option<Digest> {

@@ -11,9 +11,7 @@ use rustls::{
 #[derive(Debug, thiserror::Error)]
 pub enum CaError {
     #[error("the CA file is not valid PEM")]
-    Pem {
-        source: rustls::pki_types::pem::Error,
-    },
+    Pem { source: rustls::pki_types::pem::Error },
     #[error("the CA file contains no certificate")]
     Empty,
     #[error("the CA file contains an invalid certificate")]
@@ -32,9 +30,7 @@ pub(crate) fn config(ca_pem: Option<&[u8]>) -> Result<ClientConfig, CaError> {
         let before = roots.len();
         for certificate in CertificateDer::pem_slice_iter(pem) {
             let certificate = certificate.map_err(|source| CaError::Pem { source })?;
-            roots
-                .add(certificate)
-                .map_err(|source| CaError::Certificate { source })?;
+            roots.add(certificate).map_err(|source| CaError::Certificate { source })?;
         }
         if roots.len() == before {
             return Err(CaError::Empty);

@@ -76,10 +76,7 @@ impl Tokens {
         let end = lifetime
             .map(|lifetime| Instant::now() + lifetime.saturating_sub(MARGIN.min(lifetime / 2)));
         let key = (host.to_owned(), scopes.join(" "));
-        self.0
-            .lock()
-            .expect("no panic while it is locked")
-            .insert(key, Token { value, end });
+        self.0.lock().expect("no panic while it is locked").insert(key, Token { value, end });
     }
 }
 
@@ -130,10 +127,7 @@ impl Service<'_> {
             what: format!("{:?} is not a valid token service URL", self.realm),
         })?;
         if realm.scheme() != "https" && !self.is_insecure {
-            return Err(Error::Realm {
-                context: context.clone(),
-                realm: realm.to_string(),
-            });
+            return Err(Error::Realm { context: context.clone(), realm: realm.to_string() });
         }
         let request = if let Credentials::Identity(identity) = credentials {
             let mut form = Form::default();
@@ -162,10 +156,7 @@ impl Service<'_> {
             }
             request
         };
-        let unreachable = |source| Error::Unreachable {
-            context: context.clone(),
-            source,
-        };
+        let unreachable = |source| Error::Unreachable { context: context.clone(), source };
         let response = request.send().await.map_err(unreachable)?;
         if !response.status().is_success() {
             let error = response::error(response, context.clone(), credentials.who()).await;
@@ -184,9 +175,7 @@ impl Service<'_> {
             .filter(filled)
             .or_else(|| answer.access_token.filter(filled))
             .ok_or_else(no_token)?;
-        let lifetime = answer
-            .expires_in
-            .map_or(DEFAULT_LIFETIME, Duration::from_secs);
+        let lifetime = answer.expires_in.map_or(DEFAULT_LIFETIME, Duration::from_secs);
         Ok((token, lifetime))
     }
 }
@@ -226,9 +215,7 @@ mod tests {
         tokens.keep("a.example", &scopes, value.clone(), Some(Duration::ZERO));
         assert_eq!(tokens.get("a.example", &scopes), None);
         tokens.keep("a.example", &scopes, value, Some(DEFAULT_LIFETIME));
-        let kept = tokens
-            .get("a.example", &scopes)
-            .expect("the token is valid");
+        let kept = tokens.get("a.example", &scopes).expect("the token is valid");
         assert_eq!(kept, "Bearer t");
         assert!(kept.is_sensitive());
         assert_eq!(tokens.get("b.example", &scopes), None);

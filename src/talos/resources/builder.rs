@@ -67,10 +67,10 @@ impl Builder {
         to: &Path,
     ) -> Result<(Fetched, bool), ArtifactError> {
         let run = inputs.run(output, platform);
-        let layouts = run.layouts.into_iter().map(|layout| OciLayout {
-            name: layout.name,
-            path: layout.path,
-        });
+        let layouts = run
+            .layouts
+            .into_iter()
+            .map(|layout| OciLayout { name: layout.name, path: layout.path });
         let request = BuildImageRequest {
             engine: self.engine.clone(),
             image: inputs.imager.clone(),
@@ -81,70 +81,61 @@ impl Builder {
             privileged: inputs.needs_privileges(output),
             timeout_ms: u32::try_from(limit.as_millis()).unwrap_or(u32::MAX).max(1),
         };
-        let is_compressed = Path::new(&request.output)
-            .extension()
-            .is_some_and(|extension| extension == "zst");
-        let failed = |source| cache::Error::File {
-            path: to.to_owned(),
-            source,
-        };
+        let is_compressed =
+            Path::new(&request.output).extension().is_some_and(|extension| extension == "zst");
+        let failed = |source| cache::Error::File { path: to.to_owned(), source };
         let file = File::create(to).await.map_err(failed)?;
-        let built = self
-            .hosts
-            .call(&self.key, "BuildImage", |mut client| async move {
-                let what = request.output.clone();
-                let mut events = client.build_image(request).await?.into_inner();
-                let mut image = ImageWriter::new(file, &what);
-                while let Some(BuildImageEvent { event: Some(event) }) = events.message().await? {
-                    match event {
-                        Event::Phase(phase) => {
-                            let phase = match Phase::try_from(phase).unwrap_or_default() {
-                                Phase::Pulling => "pulling the imager",
-                                Phase::Building => "running the imager",
-                            };
-                            tracing::info!("building {what}: {phase}");
+        let built = self.hosts.call(&self.key, "BuildImage", |mut client| async move {
+            let what = request.output.clone();
+            let mut events = client.build_image(request).await?.into_inner();
+            let mut image = ImageWriter::new(file, &what);
+            while let Some(BuildImageEvent { event: Some(event) }) = events.message().await? {
+                match event {
+                    Event::Phase(phase) => {
+                        let phase = match Phase::try_from(phase).unwrap_or_default() {
+                            Phase::Pulling => "pulling the imager",
+                            Phase::Building => "running the imager",
+                        };
+                        tracing::info!("building {what}: {phase}");
+                    }
+                    Event::Percent(percent) => tracing::info!("building {what}: {percent}%"),
+                    Event::Line(line) => tracing::debug!(what, line, "imager output"),
+                    Event::SizeBytes(size_bytes) => {
+                        if image.expected_bytes > 0 || size_bytes > IMAGE_LIMIT_BYTES {
+                            return Err(Status::internal(
+                                "the build host reported more than one image, or one larger than \
+                                 16 GiB",
+                            ));
                         }
-                        Event::Percent(percent) => tracing::info!("building {what}: {percent}%"),
-                        Event::Line(line) => tracing::debug!(what, line, "imager output"),
-                        Event::SizeBytes(size_bytes) => {
-                            if image.expected_bytes > 0 || size_bytes > IMAGE_LIMIT_BYTES {
-                                return Err(Status::internal(
-                                    "the build host reported more than one image, or one larger \
-                                     than 16 GiB",
-                                ));
-                            }
-                            image.expected_bytes = size_bytes;
-                        }
-                        Event::Chunk(chunk) => {
-                            if let Err(error) = image.take(&chunk).await {
-                                return Ok(Response::new(Err(error)));
-                            }
+                        image.expected_bytes = size_bytes;
+                    }
+                    Event::Chunk(chunk) => {
+                        if let Err(error) = image.take(&chunk).await {
+                            return Ok(Response::new(Err(error)));
                         }
                     }
-                    if image.size_bytes > image.expected_bytes {
-                        break;
-                    }
                 }
-                if image.size_bytes != image.expected_bytes {
-                    return Err(Status::internal(
-                        "the number of bytes received differs from the size that the build host reported",
-                    ));
+                if image.size_bytes > image.expected_bytes {
+                    break;
                 }
-                Ok(Response::new(image.end().await))
-            });
+            }
+            if image.size_bytes != image.expected_bytes {
+                return Err(Status::internal(
+                    "the number of bytes received differs from the size that the build host \
+                     reported",
+                ));
+            }
+            Ok(Response::new(image.end().await))
+        });
         Ok((built.await?.map_err(failed)?, is_compressed))
     }
 
     /// Checks that the host can run a build, without changing it.
     pub(super) async fn probe(&self) -> Result<(), ArtifactError> {
-        let request = ProbeEngineRequest {
-            engine: self.engine.clone(),
-        };
-        let probe = self
-            .hosts
-            .call(&self.key, "ProbeEngine", |mut client| async move {
-                client.probe_engine(request).await
-            });
+        let request = ProbeEngineRequest { engine: self.engine.clone() };
+        let probe = self.hosts.call(&self.key, "ProbeEngine", |mut client| async move {
+            client.probe_engine(request).await
+        });
         probe.await?;
         Ok(())
     }
@@ -189,9 +180,6 @@ impl ImageWriter {
 
     async fn end(mut self) -> io::Result<Fetched> {
         self.file.flush().await?;
-        Ok(Fetched {
-            size_bytes: self.size_bytes,
-            sha256: hex::encode(self.digest.finalize()),
-        })
+        Ok(Fetched { size_bytes: self.size_bytes, sha256: hex::encode(self.digest.finalize()) })
     }
 }

@@ -28,11 +28,7 @@ pub(crate) enum Error {
     #[error("{by} is using the same image on this machine")]
     Busy { by: String },
     #[error("the SHA-256 of {place} is {found}, expected {expected}")]
-    Checksum {
-        place: String,
-        found: String,
-        expected: String,
-    },
+    Checksum { place: String, found: String, expected: String },
 }
 
 impl Error {
@@ -43,21 +39,18 @@ impl Error {
                 "set XDG_CACHE_HOME to a directory with space for images.".to_owned()
             }
             Self::File { path, .. } => format!(
-                "check the permissions and the free space at {}, or set XDG_CACHE_HOME to \
-                 another directory.",
+                "check the permissions and the free space at {}, or set XDG_CACHE_HOME to another \
+                 directory.",
                 path.display()
             ),
             Self::Local { path, .. } => {
-                format!(
-                    "check the permissions and the free space at {}.",
-                    path.display()
-                )
+                format!("check the permissions and the free space at {}.", path.display())
             }
             Self::Busy { .. } => "wait for that operation to finish, or stop it.".to_owned(),
             Self::Checksum { place, .. } => {
                 format!(
-                    "{place} has changed since its checksum was recorded. Do not use it until \
-                     you know why. If the factory rebuilt the image, record the new checksum by \
+                    "{place} has changed since its checksum was recorded. Do not use it until you \
+                     know why. If the factory rebuilt the image, record the new checksum by \
                      applying the source artifact with -replace=ADDRESS."
                 )
             }
@@ -72,11 +65,7 @@ const JOURNAL: &str = "begun";
 /// The cache directory for one content key.
 fn directory(content: &str) -> Option<PathBuf> {
     let key = hex::encode(Sha256::digest(content.as_bytes()));
-    Some(
-        runtime::session::cache_directory()?
-            .join("images")
-            .join(&key[..32]),
-    )
+    Some(runtime::session::cache_directory()?.join("images").join(&key[..32]))
 }
 
 /// Records that an upload has started.
@@ -94,9 +83,7 @@ pub(super) struct JournalEntry {
 pub(super) fn unfinished_uploads(content: &str, cluster: Option<&str>) -> BTreeSet<VolumeKey> {
     let entries =
         directory(content).map_or_else(BTreeSet::new, |directory| read_journal(&directory));
-    let of_cluster = entries
-        .into_iter()
-        .filter(|entry| entry.cluster.as_deref() == cluster);
+    let of_cluster = entries.into_iter().filter(|entry| entry.cluster.as_deref() == cluster);
     of_cluster.map(|entry| entry.file).collect()
 }
 
@@ -128,9 +115,7 @@ pub(super) fn has(content: &str) -> bool {
 fn read_journal(directory: &Path) -> BTreeSet<JournalEntry> {
     let text = fs::read_to_string(directory.join(JOURNAL)).unwrap_or_default();
     // A truncated line was never synced, so its upload never started.
-    text.lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-        .collect()
+    text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
 /// The metadata file beside a complete image.
@@ -164,19 +149,12 @@ impl LockedImage {
 
     async fn lock_in(directory: PathBuf, operator: String) -> Result<Self, Error> {
         blocking(move || {
-            let failed = |source| Error::File {
-                path: directory.clone(),
-                source,
-            };
+            let failed = |source| Error::File { path: directory.clone(), source };
             loop {
                 fs::create_dir_all(&directory).map_err(failed)?;
                 let path = directory.join("lock");
-                let opened = File::options()
-                    .read(true)
-                    .write(true)
-                    .create(true)
-                    .truncate(false)
-                    .open(&path);
+                let opened =
+                    File::options().read(true).write(true).create(true).truncate(false).open(&path);
                 let mut lock = match opened {
                     Ok(lock) => lock,
                     // The previous holder has just deleted the entry.
@@ -187,11 +165,7 @@ impl LockedImage {
                     Ok(()) => {}
                     Err(TryLockError::WouldBlock) => {
                         let by = fs::read_to_string(&path).unwrap_or_default();
-                        let by = if by.is_empty() {
-                            "another operation".to_owned()
-                        } else {
-                            by
-                        };
+                        let by = if by.is_empty() { "another operation".to_owned() } else { by };
                         return Err(Error::Busy { by });
                     }
                     Err(TryLockError::Error(error)) => return Err(failed(error)),
@@ -199,10 +173,7 @@ impl LockedImage {
                 if is_same(&lock, &path) {
                     lock.set_len(0).map_err(failed)?;
                     lock.write_all(operator.as_bytes()).map_err(failed)?;
-                    return Ok(Self {
-                        directory: directory.clone(),
-                        _lock: lock,
-                    });
+                    return Ok(Self { directory: directory.clone(), _lock: lock });
                 }
             }
         })
@@ -225,16 +196,9 @@ impl LockedImage {
         let path = self.directory.join(JOURNAL);
         let line = line(entry);
         blocking(move || {
-            let failed = |source| Error::File {
-                path: path.clone(),
-                source,
-            };
+            let failed = |source| Error::File { path: path.clone(), source };
             let mut options = File::options();
-            let mut file = options
-                .create(true)
-                .append(true)
-                .open(&path)
-                .map_err(failed)?;
+            let mut file = options.create(true).append(true).open(&path).map_err(failed)?;
             file.write_all(&line).map_err(failed)?;
             file.sync_data().map_err(failed)
         })
@@ -270,10 +234,8 @@ impl LockedImage {
         blocking(move || {
             let image = if is_compressed {
                 let plain = from.with_extension("plain");
-                let image = decompress(&from, &plain).map_err(|source| Error::File {
-                    path: plain.clone(),
-                    source,
-                })?;
+                let image = decompress(&from, &plain)
+                    .map_err(|source| Error::File { path: plain.clone(), source })?;
                 let _ = fs::remove_file(&from);
                 rename(&plain, &to)?;
                 image
@@ -286,10 +248,8 @@ impl LockedImage {
                 size_bytes: image.size_bytes,
             })
             .expect("a record is JSON");
-            fs::write(&record, text).map_err(|source| Error::File {
-                path: record.clone(),
-                source,
-            })?;
+            fs::write(&record, text)
+                .map_err(|source| Error::File { path: record.clone(), source })?;
             Ok(image)
         })
         .await
@@ -307,7 +267,9 @@ impl LockedImage {
             fs::write(self.directory.join(JOURNAL), text)
         };
         if let Err(error) = cleared {
-            tracing::warn!(path = %self.directory.display(), error = %error, "cannot delete a cached image");
+            tracing::warn!(
+                path = %self.directory.display(), error = %error, "cannot delete a cached image"
+            );
         }
     }
 }
@@ -328,10 +290,7 @@ fn is_same(lock: &File, path: &Path) -> bool {
 }
 
 fn rename(from: &Path, to: &Path) -> Result<(), Error> {
-    fs::rename(from, to).map_err(|source| Error::File {
-        path: to.to_owned(),
-        source,
-    })
+    fs::rename(from, to).map_err(|source| Error::File { path: to.to_owned(), source })
 }
 
 /// The size and checksum of a fetched image.
@@ -351,19 +310,12 @@ pub(super) struct Hashing<W> {
 
 impl<W> Hashing<W> {
     pub(super) fn new(inner: W) -> Self {
-        Self {
-            inner,
-            digest: Sha256::new(),
-            size_bytes: 0,
-        }
+        Self { inner, digest: Sha256::new(), size_bytes: 0 }
     }
 
     /// The size and checksum of everything written.
     pub(super) fn end(self) -> Fetched {
-        Fetched {
-            size_bytes: self.size_bytes,
-            sha256: hex::encode(self.digest.finalize()),
-        }
+        Fetched { size_bytes: self.size_bytes, sha256: hex::encode(self.digest.finalize()) }
     }
 }
 
@@ -398,9 +350,7 @@ fn decompress(from: &Path, to: &Path) -> io::Result<Fetched> {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .expect("work on files does not panic")
+    tokio::task::spawn_blocking(work).await.expect("work on files does not panic")
 }
 
 #[cfg(test)]
@@ -408,9 +358,7 @@ mod tests {
     use super::*;
 
     async fn slot(directory: &Path) -> LockedImage {
-        LockedImage::lock_in(directory.join("images/1"), "one".to_owned())
-            .await
-            .expect("a slot")
+        LockedImage::lock_in(directory.join("images/1"), "one".to_owned()).await.expect("a slot")
     }
 
     #[tokio::test]
@@ -418,15 +366,9 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
         assert_eq!(first.cached().await, None);
-        fs::write(
-            first.unfinished(),
-            zstd::encode_all(&b"image"[..], 3).expect("compressed"),
-        )
-        .expect("a file");
-        let compressed = Fetched {
-            size_bytes: 0,
-            sha256: String::new(),
-        };
+        fs::write(first.unfinished(), zstd::encode_all(&b"image"[..], 3).expect("compressed"))
+            .expect("a file");
+        let compressed = Fetched { size_bytes: 0, sha256: String::new() };
         let image = first.finish(compressed, true).await.expect("an image");
         assert_eq!(image.size_bytes, 5);
         assert_eq!(image.sha256, hex::encode(Sha256::digest(b"image")));
@@ -442,10 +384,8 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let images = directory.path().join("images");
         let held = slot(directory.path()).await;
-        let lock = File::options()
-            .write(true)
-            .open(held.directory.join("lock"))
-            .expect("it is there");
+        let lock =
+            File::options().write(true).open(held.directory.join("lock")).expect("it is there");
         let then = std::time::SystemTime::now() - 2 * ABANDONED;
         lock.set_modified(then).expect("the test owns the file");
         prune(&images);
@@ -475,10 +415,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
         fs::write(first.unfinished(), "image").expect("a file");
-        let image = Fetched {
-            size_bytes: 5,
-            sha256: String::new(),
-        };
+        let image = Fetched { size_bytes: 5, sha256: String::new() };
         first.finish(image, false).await.expect("an image");
         fs::write(first.image(), "im").expect("a file");
         assert_eq!(first.cached().await, None);
@@ -501,10 +438,7 @@ mod tests {
             first.journal(&entry(node)).await.expect("noted");
         }
         drop(first);
-        assert_eq!(
-            read_journal(&place),
-            [entry("pve01"), entry("pve02")].into()
-        );
+        assert_eq!(read_journal(&place), [entry("pve01"), entry("pve02")].into());
         // Another artifact with the same content has finished its own uploads.
         let mut elsewhere = entry("pve02");
         elsewhere.cluster = None;

@@ -92,31 +92,15 @@ impl Claims {
         let files =
             files.map(|file| (Place::Volume(file.key()), &file.content, &mut file.is_owned));
         let local = recorded.local.iter_mut();
-        let local = local.map(|file| {
-            (
-                Place::Local(file.path.clone()),
-                &file.content,
-                &mut file.is_owned,
-            )
-        });
+        let local =
+            local.map(|file| (Place::Local(file.path.clone()), &file.content, &mut file.is_owned));
         for (place, content, is_owned) in files.chain(local) {
-            let held_by = table
-                .held_by
-                .get(&place)
-                .into_iter()
-                .flat_map(BTreeMap::values);
+            let held_by = table.held_by.get(&place).into_iter().flat_map(BTreeMap::values);
             let mut same =
                 held_by.filter(|holding| holding.is_owned && holding.content == *content);
             *is_owned |= inherited.contains(&place) || same.next().is_some();
-            let holding = Holding {
-                content: content.clone(),
-                is_owned: *is_owned,
-            };
-            table
-                .held_by
-                .entry(place)
-                .or_default()
-                .insert(id.to_owned(), holding);
+            let holding = Holding { content: content.clone(), is_owned: *is_owned };
+            table.held_by.entry(place).or_default().insert(id.to_owned(), holding);
         }
     }
 
@@ -128,10 +112,7 @@ impl Claims {
                 other != id && holding.is_owned && holding.content == content
             })
         };
-        let written = table
-            .held_by
-            .iter()
-            .filter(|(_, held_by)| is_written(held_by));
+        let written = table.held_by.iter().filter(|(_, held_by)| is_written(held_by));
         let volumes = written.filter_map(|(place, _)| match place {
             Place::Volume(volume) => Some(volume.clone()),
             Place::Local(_) => None,
@@ -143,10 +124,8 @@ impl Claims {
     /// claims the file, which is then kept and handed over.
     pub(super) fn release(&self, id: &str, place: &Place) -> bool {
         let mut table = self.table();
-        let is_claimed = table
-            .claimed
-            .get(place)
-            .is_some_and(|claimed| claimed.keys().any(|owner| owner != id));
+        let is_claimed =
+            table.claimed.get(place).is_some_and(|claimed| claimed.keys().any(|owner| owner != id));
         let Some(held_by) = table.held_by.get_mut(place) else {
             return is_claimed;
         };
@@ -210,20 +189,14 @@ mod tests {
             is_shared: true,
             volume: "iso/x.iso".to_owned(),
             content: "a".to_owned(),
-            bytes: Bytes {
-                sha256: String::new(),
-                size_bytes: 1,
-            },
+            bytes: Bytes { sha256: String::new(), size_bytes: 1 },
             is_owned,
             seen_from: BTreeSet::new(),
         }
     }
 
     fn holding(is_owned: bool) -> Recorded {
-        Recorded {
-            files: vec![file(is_owned)],
-            ..Recorded::default()
-        }
+        Recorded { files: vec![file(is_owned)], ..Recorded::default() }
     }
 
     #[test]

@@ -29,8 +29,8 @@ pub(crate) enum ArtifactError {
     #[error("the operation on the build host failed")]
     Builder(#[from] HostError),
     #[error(
-        "the provider has no proxmox block, and the environment does not set \
-         PROXMOX_VE_ENDPOINT and credentials"
+        "the provider has no proxmox block, and the environment does not set PROXMOX_VE_ENDPOINT \
+         and credentials"
     )]
     NoProxmox,
     /// A precondition does not hold.
@@ -60,7 +60,10 @@ impl ArtifactError {
         let Self::Proxmox(error) = self else {
             return false;
         };
-        matches!(error.kind(), proxmox::Kind::Exists { size_bytes: Some(found), .. } if *found == size_bytes)
+        matches!(
+            error.kind(),
+            proxmox::Kind::Exists { size_bytes: Some(found), .. } if *found == size_bytes
+        )
     }
 
     /// The SHA-256 of the file that a node received, if the error is a checksum mismatch.
@@ -132,22 +135,16 @@ impl ArtifactError {
         };
         let hint = self.hint();
         let hint = hint.trim_end_matches('.');
-        if hint.is_empty() {
-            line
-        } else {
-            format!("{} ({hint})", line.trim_end_matches('.'))
-        }
+        if hint.is_empty() { line } else { format!("{} ({hint})", line.trim_end_matches('.')) }
     }
 
     fn hint(&self) -> String {
         match self {
             Self::Factory(error) => error.hint(),
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Fingerprint {
-                    presented: observed,
-                } => format!(
-                    "compare it with the fingerprint in the node's web interface. If they \
-                     match, set fingerprint = \"{observed}\" in the provider's proxmox block."
+                proxmox::Kind::Fingerprint { presented: observed } => format!(
+                    "compare it with the fingerprint in the node's web interface. If they match, \
+                     set fingerprint = \"{observed}\" in the provider's proxmox block."
                 ),
                 _ => error.hint(),
             },
@@ -230,11 +227,7 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Pa
         return place;
     }
     let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
-    let member = if is_tag {
-        InstallerConfig::TAG
-    } else {
-        InstallerConfig::REPOSITORY
-    };
+    let member = if is_tag { InstallerConfig::TAG } else { InstallerConfig::REPOSITORY };
     Config::INSTALLER.member(member)
 }
 
@@ -248,11 +241,7 @@ fn builder_place(error: &HostError) -> Path {
         }
         _ => false,
     };
-    Config::BUILDER.member(if is_host {
-        BuilderConfig::HOST
-    } else {
-        BuilderConfig::IMAGER
-    })
+    Config::BUILDER.member(if is_host { BuilderConfig::HOST } else { BuilderConfig::IMAGER })
 }
 
 impl ToProblem for ArtifactError {
@@ -297,36 +286,20 @@ mod tests {
     }
 
     fn denied(host: &str) -> ArtifactError {
-        let context = registry::RequestContext {
-            host: host.to_owned(),
-            what: "push".to_owned(),
-        };
-        registry::Error::Denied {
-            context,
-            who: "ops".to_owned(),
-            message: String::new(),
-        }
-        .into()
+        let context = registry::RequestContext { host: host.to_owned(), what: "push".to_owned() };
+        registry::Error::Denied { context, who: "ops".to_owned(), message: String::new() }.into()
     }
 
     fn status(status: StatusCode) -> ArtifactError {
         let url = "https://factory.example/x".to_owned();
         let message = String::new();
-        factory::Error::Status {
-            url,
-            status,
-            message,
-        }
-        .into()
+        factory::Error::Status { url, status, message }.into()
     }
 
     #[test]
     fn errors_point_to_the_responsible_attribute() {
         let desired = desired();
-        let installer = desired
-            .installer
-            .as_ref()
-            .map(|expected| expected.place.clone());
+        let installer = desired.installer.as_ref().map(|expected| expected.place.clone());
         let installer: Tagged = installer.expect("there is one");
         let image = desired.artifact.clone().expect("there is one");
         let copy = Step::CopyInstaller {
@@ -334,10 +307,7 @@ mod tests {
             place: installer,
             replaces: false,
         };
-        let publish = Step::PublishArtifact {
-            place: image,
-            replaces: false,
-        };
+        let publish = Step::PublishArtifact { place: image, replaces: false };
         let ensure = Step::EnsureSchematic {
             factory: "https://factory.example".to_owned(),
             id: "x".to_owned(),
@@ -348,11 +318,8 @@ mod tests {
         };
         let immutable = || -> ArtifactError {
             let reference = "ghcr.io/x/installer:v1".parse().expect("a reference");
-            registry::Error::Immutable {
-                reference: Box::new(reference),
-                message: String::new(),
-            }
-            .into()
+            registry::Error::Immutable { reference: Box::new(reference), message: String::new() }
+                .into()
         };
         let checksum = || -> ArtifactError {
             cache::Error::Checksum {

@@ -60,11 +60,7 @@ pub(crate) enum Error {
     InvalidResponse { url: String, reason: String },
     /// The body length differs from `Content-Length`.
     #[error("{url} returned {got} of {expected} bytes")]
-    Truncated {
-        url: String,
-        got: u64,
-        expected: u64,
-    },
+    Truncated { url: String, got: u64, expected: u64 },
     #[error("writing {path} failed")]
     Write { path: String, source: io::Error },
 }
@@ -142,12 +138,7 @@ pub(crate) enum Keep<'a> {
 
 /// The sink of a download.
 enum Output {
-    File {
-        file: File,
-        path: String,
-        digest: Sha256,
-        size_bytes: u64,
-    },
+    File { file: File, path: String, digest: Sha256, size_bytes: u64 },
     Plain(Hashing<io::Sink>),
     Compressed(Box<zstd::stream::write::Decoder<'static, Hashing<io::Sink>>>),
 }
@@ -160,74 +151,47 @@ impl Output {
                 let path = (path, path.display().to_string());
                 let file = File::create(path.0).await;
                 Ok(Self::File {
-                    file: file.map_err(|source| Error::Write {
-                        path: path.1.clone(),
-                        source,
-                    })?,
+                    file: file.map_err(|source| Error::Write { path: path.1.clone(), source })?,
                     path: path.1,
                     digest: Sha256::new(),
                     size_bytes: 0,
                 })
             }
-            Keep::Nothing {
-                is_compressed: false,
-            } => Ok(Self::Plain(hashing())),
-            Keep::Nothing {
-                is_compressed: true,
-            } => {
+            Keep::Nothing { is_compressed: false } => Ok(Self::Plain(hashing())),
+            Keep::Nothing { is_compressed: true } => {
                 let decoder = zstd::stream::write::Decoder::new(hashing());
-                Ok(Self::Compressed(Box::new(
-                    decoder.expect("a decoder needs memory only"),
-                )))
+                Ok(Self::Compressed(Box::new(decoder.expect("a decoder needs memory only"))))
             }
         }
     }
 
     async fn take(&mut self, chunk: &[u8], url: &str) -> Result<(), Error> {
         match self {
-            Self::File {
-                file,
-                path,
-                digest,
-                size_bytes,
-            } => {
+            Self::File { file, path, digest, size_bytes } => {
                 digest.update(chunk);
                 *size_bytes += chunk.len() as u64;
-                file.write_all(chunk).await.map_err(|source| Error::Write {
-                    path: path.clone(),
-                    source,
-                })
+                file.write_all(chunk)
+                    .await
+                    .map_err(|source| Error::Write { path: path.clone(), source })
             }
             Self::Plain(hashing) => {
                 hashing.write_all(chunk).expect("nothing is written");
                 Ok(())
             }
             Self::Compressed(decoder) => {
-                decoder
-                    .write_all(chunk)
-                    .map_err(|error| Error::InvalidResponse {
-                        url: url.to_owned(),
-                        reason: format!("the image is not valid zstd data: {error}"),
-                    })
+                decoder.write_all(chunk).map_err(|error| Error::InvalidResponse {
+                    url: url.to_owned(),
+                    reason: format!("the image is not valid zstd data: {error}"),
+                })
             }
         }
     }
 
     async fn end(self) -> Result<Fetched, Error> {
         match self {
-            Self::File {
-                mut file,
-                path,
-                digest,
-                size_bytes,
-            } => {
-                file.flush()
-                    .await
-                    .map_err(|source| Error::Write { path, source })?;
-                Ok(Fetched {
-                    size_bytes,
-                    sha256: hex::encode(digest.finalize()),
-                })
+            Self::File { mut file, path, digest, size_bytes } => {
+                file.flush().await.map_err(|source| Error::Write { path, source })?;
+                Ok(Fetched { size_bytes, sha256: hex::encode(digest.finalize()) })
             }
             Self::Plain(hashing) => Ok(hashing.end()),
             Self::Compressed(mut decoder) => {
@@ -279,18 +243,14 @@ impl Factory {
     /// Registers a schematic and returns its ID. A factory with accounts returns a different ID
     /// than the one computed locally.
     pub(crate) async fn ensure_schematic(&self, canonical: &str) -> Result<String, Error> {
-        let (url, response) = self
-            .request(Method::POST, "/schematics", Some(canonical))
-            .await?;
+        let (url, response) = self.request(Method::POST, "/schematics", Some(canonical)).await?;
         let created: Created = json(&url, response).await?;
         Ok(created.id)
     }
 
     /// Whether the factory has the schematic.
     pub(crate) async fn has_schematic(&self, id: &str) -> Result<bool, Error> {
-        let response = self
-            .request(Method::GET, &format!("/schematics/{id}"), None)
-            .await;
+        let response = self.request(Method::GET, &format!("/schematics/{id}"), None).await;
         match response {
             Ok(_) => Ok(true),
             Err(Error::Status { status, .. }) if status == StatusCode::NOT_FOUND => Ok(false),
@@ -334,7 +294,9 @@ impl Factory {
         loop {
             match self.fetch_once(path, to, progress).await {
                 Err(error) if error.is_transient() && attempt < max_attempts => {
-                    tracing::warn!(attempt = attempt, error = %error, "retrying the image download");
+                    tracing::warn!(
+                        attempt = attempt, error = %error, "retrying the image download"
+                    );
                     tokio::time::sleep(pause).await;
                     attempt += 1;
                     pause *= 2;
@@ -354,26 +316,21 @@ impl Factory {
         let expected = response.content_length();
         let mut output = Output::open(to).await?;
         let mut size_bytes = 0;
-        while let Some(chunk) = response.chunk().await.map_err(|source| Error::Send {
-            url: url.clone(),
-            source: source.without_url(),
-        })? {
+        while let Some(chunk) = response
+            .chunk()
+            .await
+            .map_err(|source| Error::Send { url: url.clone(), source: source.without_url() })?
+        {
             size_bytes += chunk.len() as u64;
             output.take(&chunk, &url).await?;
             progress.at(size_bytes, expected);
         }
         match expected {
             // A factory whose build was interrupted returns an empty body.
-            None if size_bytes == 0 => Err(Error::Truncated {
-                url,
-                got: 0,
-                expected: 0,
-            }),
-            Some(expected) if expected != size_bytes => Err(Error::Truncated {
-                url,
-                got: size_bytes,
-                expected,
-            }),
+            None if size_bytes == 0 => Err(Error::Truncated { url, got: 0, expected: 0 }),
+            Some(expected) if expected != size_bytes => {
+                Err(Error::Truncated { url, got: size_bytes, expected })
+            }
             _ => output.end().await,
         }
     }
@@ -388,12 +345,11 @@ impl Factory {
         let (max_attempts, mut pause) = RETRIES;
         let mut attempt = 1;
         loop {
-            match self
-                .send(method.clone(), path, body, Some(REQUEST_TIMEOUT))
-                .await
-            {
+            match self.send(method.clone(), path, body, Some(REQUEST_TIMEOUT)).await {
                 Err(error) if error.is_transient() && attempt < max_attempts => {
-                    tracing::debug!(attempt = attempt, error = %error, "retrying the factory request");
+                    tracing::debug!(
+                        attempt = attempt, error = %error, "retrying the factory request"
+                    );
                     tokio::time::sleep(pause).await;
                     attempt += 1;
                     pause *= 2;
@@ -418,10 +374,10 @@ impl Factory {
         if let Some(limit) = limit {
             request = request.timeout(limit);
         }
-        let response = request.send().await.map_err(|source| Error::Send {
-            url: url.clone(),
-            source: source.without_url(),
-        })?;
+        let response = request
+            .send()
+            .await
+            .map_err(|source| Error::Send { url: url.clone(), source: source.without_url() })?;
         let status = response.status();
         if status.is_success() {
             return Ok((url, response));
@@ -429,11 +385,7 @@ impl Factory {
         // The status is enough, so an error while reading the body is ignored.
         let (message, _) = http::beginning(response, MAX_ERROR_BYTES).await;
         let message = String::from_utf8_lossy(&message).trim().to_owned();
-        Err(Error::Status {
-            url,
-            status,
-            message,
-        })
+        Err(Error::Status { url, status, message })
     }
 
     fn login(&self, request: RequestBuilder) -> RequestBuilder {
@@ -451,10 +403,7 @@ async fn json<T: serde::de::DeserializeOwned>(url: &str, response: Response) -> 
     let invalid = |reason: &dyn std::fmt::Display| {
         let mut text = String::new();
         let _ = write!(text, "{reason}");
-        Error::InvalidResponse {
-            url: url.to_owned(),
-            reason: text,
-        }
+        Error::InvalidResponse { url: url.to_owned(), reason: text }
     };
     let (text, end) = http::beginning(response, MAX_RESPONSE_BYTES).await;
     match end {

@@ -19,18 +19,16 @@ impl Function for SchematicId {
             )],
             result: Type::String,
             summary: "Computes the ID of an Image Factory schematic",
-            description: "Computes the ID of a schematic locally, without contacting an Image Factory. The \
-             function fails on input that a factory would reject, such as an unknown field or a \
-             value of the wrong type. A factory that authenticates its users assigns different \
-             IDs, because it adds the owner to the schematic.",
+            description: "Computes the ID of a schematic locally, without contacting an Image \
+                          Factory. The function fails on input that a factory would reject, such \
+                          as an unknown field or a value of the wrong type. A factory that \
+                          authenticates its users assigns different IDs, because it adds the \
+                          owner to the schematic.",
         }
     }
 
     async fn call(&self, arguments: Vec<Value>) -> Result<Value, (String, Option<i64>)> {
-        let yaml = arguments
-            .first()
-            .and_then(Value::as_str)
-            .unwrap_or_default();
+        let yaml = arguments.first().and_then(Value::as_str).unwrap_or_default();
         Schematic::parse(yaml)
             .map(|schematic| Value::string(schematic.id().as_str()))
             .map_err(|error| (error.to_string(), Some(0)))

@@ -14,7 +14,8 @@ pub(crate) trait Kind: Model {
     /// `None` if the configuration is invalid or not fully known.
     fn desired(&self, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Desired>;
 
-    /// Whether this state was imported and not applied yet. Every applied state has a Talos version.
+    /// Whether this state was imported and not applied yet. Every applied state has a Talos
+    /// version.
     fn is_unapplied(&self) -> bool;
 
     /// Sets the outputs that depend on the resource type, after the others.

@@ -41,10 +41,7 @@ use crate::{
 #[derive(Default)]
 pub struct Talos(Arc<Shared>);
 
-#[allow(
-    missing_docs,
-    reason = "the methods have the names of those of `Provider`"
-)]
+#[allow(missing_docs, reason = "the methods have the names of those of `Provider`")]
 impl Talos {
     pub fn validate(config: &TalosConfig, diagnostics: &mut Problems) {
         services::read(config, diagnostics);
@@ -67,9 +64,7 @@ impl Talos {
     pub fn resources(&self) -> Vec<Arc<dyn Resource>> {
         vec![
             Arc::new(Typed::<_, Config>::new(TalosArtifact(Arc::clone(&self.0)))),
-            Arc::new(Typed::<_, CopyConfig>::new(TalosArtifact(Arc::clone(
-                &self.0,
-            )))),
+            Arc::new(Typed::<_, CopyConfig>::new(TalosArtifact(Arc::clone(&self.0)))),
         ]
     }
 

@@ -56,10 +56,7 @@ fn inspect(
         metadata => metadata?,
     };
     if metadata.is_dir() {
-        return Ok(Some(ObservedLocalFile {
-            is_directory: true,
-            ..ObservedLocalFile::default()
-        }));
+        return Ok(Some(ObservedLocalFile { is_directory: true, ..ObservedLocalFile::default() }));
     }
     // Reading a device or a pipe may never end, and a write would replace the node, not fill it.
     if !metadata.is_file() {
@@ -83,7 +80,8 @@ fn inspect(
     }))
 }
 
-/// Checks that the nearest existing ancestor is writable. Missing directories are created with the file.
+/// Checks that the nearest existing ancestor is writable. Missing directories are created with the
+/// file.
 fn check_creatable(path: &Path) -> io::Result<()> {
     let path = std::path::absolute(path)?;
     let Some(directory) = path.ancestors().find(|ancestor| ancestor.exists()) else {
@@ -129,7 +127,8 @@ fn replace(image: &Path, path: &Path) -> io::Result<()> {
     let path = std::path::absolute(path)?;
     let directory = path.parent().unwrap_or(&path);
     fs::create_dir_all(directory)?;
-    // The umask applies. A temporary file's default, 0600, would hide the image from a web or TFTP server.
+    // The umask applies. A temporary file's default, 0600, would hide the image from a web or TFTP
+    // server.
     let mut file = tempfile::Builder::new()
         .permissions(fs::Permissions::from_mode(0o644))
         .tempfile_in(directory)?;

@@ -30,7 +30,8 @@ pub(super) enum Depth {
 }
 
 impl Depth {
-    /// How long to wait for another upload of the image. Any copy task may be that upload, so a plan waits less.
+    /// How long to wait for another upload of the image. Any copy task may be that upload, so a
+    /// plan waits less.
     fn copy_timeout(self) -> Duration {
         Duration::from_mins(match self {
             Self::Plan => 1,
@@ -51,13 +52,7 @@ pub(super) async fn all(
         let storages = observed.storages.iter_mut();
         let waits = storages.flat_map(|(storage, nodes)| {
             nodes.iter_mut().map(move |(node, fact)| {
-                settle(
-                    &context.services,
-                    desired,
-                    (storage, node),
-                    bytes.size_bytes,
-                    fact,
-                )
+                settle(&context.services, desired, (storage, node), bytes.size_bytes, fact)
             })
         });
         // A file that is still smaller afterwards is judged as it was observed.
@@ -78,11 +73,7 @@ async fn settle(
     let (Fact::Known(actual), Some(Ok(client))) = (&mut *fact, services.proxmox()) else {
         return;
     };
-    if actual
-        .files
-        .get(&volume)
-        .is_none_or(|size| *size >= size_bytes)
-    {
+    if actual.files.get(&volume).is_none_or(|size| *size >= size_bytes) {
         return;
     }
     let kind = proxmox_content(desired.content_kind());
@@ -96,9 +87,7 @@ async fn settle(
 
 /// Converts to the Proxmox client's type.
 pub(super) fn proxmox_content(kind: ContentKind) -> proxmox::ContentKind {
-    kind.as_str()
-        .parse()
-        .expect("both types use Proxmox's names")
+    kind.as_str().parse().expect("both types use Proxmox's names")
 }
 
 async fn once(context: &Context, desired: &Desired, before: &Observed, depth: Depth) -> Observed {
@@ -143,11 +132,7 @@ async fn once(context: &Context, desired: &Desired, before: &Observed, depth: De
 /// Observes the imported files of a resource that has no arguments yet.
 pub(super) async fn imported(services: &Services, recorded: Recorded) -> Observed {
     let mut storages = Storages::new();
-    let volumes: Vec<String> = recorded
-        .imported
-        .iter()
-        .map(|file| file.volume.clone())
-        .collect();
+    let volumes: Vec<String> = recorded.imported.iter().map(|file| file.volume.clone()).collect();
     for file in &recorded.imported {
         let query = Query {
             storage: file.storage.clone(),
@@ -155,16 +140,9 @@ pub(super) async fn imported(services: &Services, recorded: Recorded) -> Observe
             volumes: volumes.clone(),
         };
         let fact = try_observe(storage(services, &query)).await;
-        storages
-            .entry(query.storage)
-            .or_default()
-            .insert(query.node, fact);
+        storages.entry(query.storage).or_default().insert(query.node, fact);
     }
-    Observed {
-        storages,
-        recorded,
-        ..Observed::default()
-    }
+    Observed { storages, recorded, ..Observed::default() }
 }
 
 fn unknown<T>(fault: impl Into<ArtifactError>) -> Fact<T> {
@@ -194,10 +172,7 @@ async fn schematics(services: &Services, desired: &Desired) -> BTreeMap<String, 
         let factory = Factory::new(&services.factory_at(Some(url)))?;
         Ok(factory.has_schematic(id.as_str()).await?)
     };
-    BTreeMap::from([(
-        planner_artifact::schematic_at(url, id),
-        try_observe(known).await,
-    )])
+    BTreeMap::from([(planner_artifact::schematic_at(url, id), try_observe(known).await)])
 }
 
 /// Identifies the Proxmox cluster, if any file is configured or recorded on it.
@@ -311,9 +286,7 @@ async fn missing_privileges(
     let request = async {
         let client = services.proxmox().ok_or(ArtifactError::NoProxmox)?;
         let client = client.map_err(Clone::clone)?;
-        Ok(client
-            .missing(&query.node, &query.storage, &[action])
-            .await?)
+        Ok(client.missing(&query.node, &query.storage, &[action]).await?)
     };
     let missing = try_observe(request).await;
     let missing = missing.known()?.iter();
@@ -322,10 +295,7 @@ async fn missing_privileges(
 }
 
 async fn storage(services: &Services, query: &Query) -> Result<ObservedStorage, ArtifactError> {
-    let client = services
-        .proxmox()
-        .ok_or(ArtifactError::NoProxmox)?
-        .map_err(Clone::clone)?;
+    let client = services.proxmox().ok_or(ArtifactError::NoProxmox)?.map_err(Clone::clone)?;
     let status = client.storage_status(&query.node, &query.storage);
     let list = client.list(&query.node, &query.storage, None);
     let (status, list) = tokio::join!(status, list);
@@ -333,10 +303,7 @@ async fn storage(services: &Services, query: &Query) -> Result<ObservedStorage, 
         Ok(status) => status,
         Err(error) => {
             let absent = absent(client, query, &error).await.ok_or(error)?;
-            return Ok(ObservedStorage {
-                absent: Some(absent),
-                ..ObservedStorage::default()
-            });
+            return Ok(ObservedStorage { absent: Some(absent), ..ObservedStorage::default() });
         }
     };
     if !status.is_enabled {
@@ -346,9 +313,7 @@ async fn storage(services: &Services, query: &Query) -> Result<ObservedStorage, 
         });
     }
     if !status.is_active {
-        return Err(ArtifactError::Wait(
-            "the storage is not active on the node".to_owned(),
-        ));
+        return Err(ArtifactError::Wait("the storage is not active on the node".to_owned()));
     }
     let mut files = BTreeMap::new();
     for volume in list? {
@@ -376,11 +341,7 @@ async fn absent(client: &proxmox::Client, query: &Query, error: &proxmox::Error)
         return None;
     }
     let nodes = client.nodes().await.ok()?;
-    Some(if nodes.contains(&query.node) {
-        Absent::Storage
-    } else {
-        Absent::Node
-    })
+    Some(if nodes.contains(&query.node) { Absent::Storage } else { Absent::Node })
 }
 
 async fn observe_tags(
@@ -389,10 +350,7 @@ async fn observe_tags(
     depth: Depth,
 ) -> BTreeMap<String, Fact<Option<ObservedTag>>> {
     let actual = tags.iter().map(|place| async move {
-        (
-            place.to_string(),
-            try_observe(tag(services, place, depth)).await,
-        )
+        (place.to_string(), try_observe(tag(services, place, depth)).await)
     });
     join_all(actual).await.into_iter().collect()
 }
@@ -416,10 +374,8 @@ async fn tag(
     let Some(manifest) = manifest else {
         return Ok(None);
     };
-    let mut actual = ObservedTag {
-        digest: manifest.digest().to_string(),
-        ..ObservedTag::default()
-    };
+    let mut actual =
+        ObservedTag { digest: manifest.digest().to_string(), ..ObservedTag::default() };
     if let registry::Body::Image(body) = &manifest.body {
         actual.content = content_of(&body.annotations);
         let is_artifact = body.annotations.contains_key(CONTENT) && body.layers.len() == 1;

@@ -47,10 +47,9 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
     let host = factory.url.host();
     if let Some(credentials) = &factory.credentials {
         let credentials = match credentials {
-            Credentials::Basic { user, password } => registry::Credentials::Basic {
-                user: user.clone(),
-                password: password.clone(),
-            },
+            Credentials::Basic { user, password } => {
+                registry::Credentials::Basic { user: user.clone(), password: password.clone() }
+            }
             Credentials::Token(token) => registry::Credentials::Bearer(token.clone()),
         };
         settings.keychain = settings.keychain.with(host, credentials);
@@ -68,10 +67,7 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
 
 /// A string attribute, or else an environment variable.
 fn given(attribute: &Attr<String>, variable: &str) -> Option<String> {
-    attribute
-        .cloned()
-        .or_else(|| env::var(variable).ok())
-        .filter(|text| !text.is_empty())
+    attribute.cloned().or_else(|| env::var(variable).ok()).filter(|text| !text.is_empty())
 }
 
 fn report_invalid(
@@ -110,14 +106,9 @@ fn read_proxmox(
         return None;
     }
     let Some(endpoint) = endpoint else {
-        let detail = "Set endpoint to the URL of a node, such as \"https://pve01.example:8006\", or set \
-             PROXMOX_VE_ENDPOINT.";
-        report_invalid(
-            place,
-            ProxmoxBlock::ENDPOINT,
-            detail.to_owned(),
-            diagnostics,
-        );
+        let detail = "Set endpoint to the URL of a node, such as \"https://pve01.example:8006\", \
+                      or set PROXMOX_VE_ENDPOINT.";
+        report_invalid(place, ProxmoxBlock::ENDPOINT, detail.to_owned(), diagnostics);
         return None;
     };
     let token = given(&block.api_token, "PROXMOX_VE_API_TOKEN");
@@ -125,22 +116,16 @@ fn read_proxmox(
     let password = given(&block.password, "PROXMOX_VE_PASSWORD");
     let credentials = match (token, user, password) {
         (Some(token), _, _) => proxmox::Credentials::Token(host::Secret::new(token)),
-        (None, Some(user), Some(password)) => proxmox::Credentials::UserPassword {
-            user,
-            password: host::Secret::new(password),
-        },
+        (None, Some(user), Some(password)) => {
+            proxmox::Credentials::UserPassword { user, password: host::Secret::new(password) }
+        }
         // An endpoint in the environment without credentials is not an error until a resource needs
         // Proxmox.
         _ if configured.is_null() => return None,
         _ => {
-            let detail = "Set api_token, or username and password, or the PROXMOX_VE_API_TOKEN environment \
-                 variable.";
-            report_invalid(
-                place,
-                ProxmoxBlock::API_TOKEN,
-                detail.to_owned(),
-                diagnostics,
-            );
+            let detail = "Set api_token, or username and password, or the PROXMOX_VE_API_TOKEN \
+                          environment variable.";
+            report_invalid(place, ProxmoxBlock::API_TOKEN, detail.to_owned(), diagnostics);
             return None;
         }
     };
@@ -167,11 +152,7 @@ fn trust(block: &ProxmoxBlock, diagnostics: &mut Problems) -> Trust {
     let place = TalosConfig::PROXMOX;
     let mut fingerprints: Vec<Fingerprint> = Vec::new();
     let given = block.fingerprint.or_default();
-    for text in given
-        .split(',')
-        .map(str::trim)
-        .filter(|text| !text.is_empty())
-    {
+    for text in given.split(',').map(str::trim).filter(|text| !text.is_empty()) {
         match text.parse() {
             Ok(fingerprint) => fingerprints.push(fingerprint),
             Err(_) => report_invalid(
@@ -203,22 +184,14 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
     let secret = |text: &Attr<String>| text.cloned().map(host::Secret::new);
-    let credentials = match (
-        secret(&block.token),
-        block.username.cloned(),
-        secret(&block.password),
-    ) {
+    let credentials = match (secret(&block.token), block.username.cloned(), secret(&block.password))
+    {
         (Some(token), _, _) => Some(Credentials::Token(token)),
         (None, Some(user), Some(password)) => Some(Credentials::Basic { user, password }),
         (None, None, None) => None,
         _ => {
             let detail = "Set both username and password, or neither.";
-            report_invalid(
-                place,
-                FactoryBlock::USERNAME,
-                detail.to_owned(),
-                diagnostics,
-            );
+            report_invalid(place, FactoryBlock::USERNAME, detail.to_owned(), diagnostics);
             None
         }
     };
@@ -262,9 +235,7 @@ impl Services {
     /// The Proxmox client, if the provider block or the environment configures one.
     pub(crate) fn proxmox(&self) -> Option<Result<&proxmox::Client, &proxmox::Error>> {
         let settings = self.proxmox.as_ref()?;
-        let client = self
-            .client
-            .get_or_init(|| proxmox::Client::new(settings.clone()));
+        let client = self.client.get_or_init(|| proxmox::Client::new(settings.clone()));
         Some(client.as_ref())
     }
 
@@ -272,21 +243,16 @@ impl Services {
     /// the default one.
     pub(crate) fn factory_at(&self, url: Option<&FactoryUrl>) -> Settings {
         match url {
-            Some(url) if *url != self.factory.url => Settings {
-                url: url.clone(),
-                credentials: None,
-                ca: self.factory.ca.clone(),
-            },
+            Some(url) if *url != self.factory.url => {
+                Settings { url: url.clone(), credentials: None, ca: self.factory.ca.clone() }
+            }
             _ => self.factory.clone(),
         }
     }
 
     /// The settings for the factory that serves a URL.
     pub(crate) fn factory_of(&self, url: &str) -> Settings {
-        let end = url
-            .match_indices('/')
-            .nth(2)
-            .map_or(url.len(), |(index, _)| index);
+        let end = url.match_indices('/').nth(2).map_or(url.len(), |(index, _)| index);
         self.factory_at(FactoryUrl::parse(&url[..end]).as_ref())
     }
 }

@@ -27,8 +27,13 @@ pub(super) fn set_planned(
     if pushes {
         mark_digest_unknown(state);
     }
-    // A rebuild has other bytes than the recorded build, and no registry decides which of the two counts.
-    let builds_image = |step: &Step| matches!(step, Step::Build { output, .. } if *output != ImagerOutput::Installer);
+    // A rebuild has other bytes than the recorded build, and no registry decides which of the two
+    // counts.
+    let builds_image = |step: &Step| {
+        matches!(
+            step, Step::Build { output, .. } if *output != ImagerOutput::Installer
+        )
+    };
     if desired.artifact.is_none() && steps.iter().any(builds_image) {
         mark_bytes_unknown(state);
     }
@@ -40,8 +45,8 @@ pub(super) fn set_planned(
     }
 }
 
-/// Marks the outputs that only the apply can determine as unknown, after [`set_planned`]. A recorded checksum stays known,
-/// because the apply accepts no other build.
+/// Marks the outputs that only the apply can determine as unknown, after [`set_planned`]. A
+/// recorded checksum stays known, because the apply accepts no other build.
 pub(super) fn set_apply_time_outputs(
     state: &mut impl Kind,
     desired: &Desired,
@@ -76,11 +81,7 @@ fn mark_digest_unknown(state: &mut impl Kind) {
 pub(super) fn set_observed(state: &mut impl Kind, desired: &Desired, observed: &Observed) {
     set_outputs(state, desired, observed);
     let reports = &mut state.common_mut().reports;
-    computed::report(
-        reports,
-        &drift(desired, observed),
-        &status(desired, observed),
-    );
+    computed::report(reports, &drift(desired, observed), &status(desired, observed));
 }
 
 /// The first output whose applied value differs from its planned value.
@@ -98,9 +99,9 @@ pub(super) fn changed_output<K: Kind>(planned: &K, applied: &K) -> Option<&'stat
 fn matches_plan(planned: &Value, applied: &Value) -> bool {
     match (planned.as_map(), applied.as_map()) {
         _ if planned.is_unknown() => true,
-        (Some(members), Some(_)) if !planned.is_wholly_known() => members
-            .iter()
-            .all(|(name, member)| matches_plan(member, applied.get(name))),
+        (Some(members), Some(_)) if !planned.is_wholly_known() => {
+            members.iter().all(|(name, member)| matches_plan(member, applied.get(name)))
+        }
         _ => planned == applied,
     }
 }
@@ -109,14 +110,9 @@ fn set_outputs(state: &mut impl Kind, desired: &Desired, observed: &Observed) {
     let common = state.common_mut();
     let bytes = observed.bytes(desired).filter(|_| desired.has_image());
     common.sha256 = bytes.as_ref().map(|bytes| bytes.sha256.clone()).into();
-    common.size_bytes = bytes
-        .and_then(|bytes| i64::try_from(bytes.size_bytes).ok())
-        .into();
+    common.size_bytes = bytes.and_then(|bytes| i64::try_from(bytes.size_bytes).ok()).into();
     common.talos_image_file_ids = desired.file_ids().into_iter().collect();
-    common.talos_image_file_name = desired
-        .has_image()
-        .then(|| desired.file_name.clone())
-        .into();
+    common.talos_image_file_name = desired.has_image().then(|| desired.file_name.clone()).into();
     common.talos_image_id = desired.artifact_id().into();
     state.set_own_outputs(desired, observed);
 }

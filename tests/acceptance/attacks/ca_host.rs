@@ -20,8 +20,8 @@ systemd-run --quiet --collect --unit="$4" --property=User="$1" sh -c "sleep infi
 const AS_THE_CA: &str = "
 cd /etc/step-ca
 /opt/bin/step certificate create main.ca.etcd.internal /root/ca.crt /root/ca.key --profile leaf \
-  --ca certs/intermediate_ca.crt --ca-key secrets/intermediate_ca_key \
-  --ca-password-file secrets/intermediate_password --no-password --insecure
+                         --ca certs/intermediate_ca.crt --ca-key secrets/intermediate_ca_key \
+                         --ca-password-file secrets/intermediate_password --no-password --insecure
 ";
 
 /// Asks a freshly started step-ca to sign `$2`; `$1` is additional configuration. step-ca compares
@@ -89,10 +89,7 @@ fn step_ca_is_confined(host: &Host) -> Outcome {
     assert!(!uid.split_whitespace().any(|uid| uid == "0"), "{status}");
     assert_eq!(value("CapBnd:"), "0000000000000000");
     // A filter blocks sockets such as the D-Bus socket.
-    assert_eq!(
-        (value("NoNewPrivs:"), value("Seccomp:")),
-        ("1".into(), "2".into())
-    );
+    assert_eq!((value("NoNewPrivs:"), value("Seccomp:")), ("1".into(), "2".into()));
     let user = host.root_text(&["stat", "-c", "%U", &format!("/proc/{process}")])?;
     assert_eq!(user, "step-ca");
     let may = host.root_text(&["sh", "-ec", AS_STEP_CA, "try", &user])?;
@@ -114,24 +111,19 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     pose(host, "etcd-demo", &certificate, &key, "impostor")?;
     let printed = |name: &str| host.root_text(&["cat", &format!("/run/{name}")]);
-    until(
-        "etcd presents a certificate that other clients accept",
-        || {
-            let script = "echo | openssl s_client -connect 127.0.0.1:9000 -verify_ip 127.0.0.1 -verify_return_error \
-                      -CAfile /etc/step-ca/certs/root_ca.crt";
-            host.root_text(&["sh", "-ec", script]).is_ok()
-        },
-    )?;
-    let renewal = "$(sed -n 's/^ExecStart=//p' /etc/systemd/system/step-renew-demo-peer.service) --force 2>&1";
+    until("etcd presents a certificate that other clients accept", || {
+        let script = "echo | openssl s_client -connect 127.0.0.1:9000 -verify_ip 127.0.0.1 \
+                      -verify_return_error -CAfile /etc/step-ca/certs/root_ca.crt";
+        host.root_text(&["sh", "-ec", script]).is_ok()
+    })?;
+    let renewal = "$(sed -n 's/^ExecStart=//p' /etc/systemd/system/step-renew-demo-peer.service) \
+                   --force 2>&1";
     let renewal = format!("! {renewal}");
     let refused = host.root_text(&["sh", "-c", &renewal])?;
     assert!(refused.contains("not valid for name"), "{refused}");
 
     // New names need new certificates. The plan does not detect the impostor.
-    site.write(
-        "main.tf",
-        &site.with("server_sans         = [\"etcd.example\"]")?,
-    )?;
+    site.write("main.tf", &site.with("server_sans         = [\"etcd.example\"]")?)?;
     let apply = ["apply", "-refresh=false", "-auto-approve", "-no-color"];
     let mut apply = site.start(&apply, &site.directory().join("apply.log"))?;
     until("the helper has rejected it repeatedly", || {
@@ -151,13 +143,7 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     let answer = replay(host, &captured, "")?;
     assert!(answer.ends_with("401"), "from before its start: {answer}");
     let request = captured["csr"].as_str().ok_or("a request")?;
-    let write = [
-        "sh",
-        "-ec",
-        "printf %s \"$1\" > /run/seen.csr",
-        "write",
-        request,
-    ];
+    let write = ["sh", "-ec", "printf %s \"$1\" > /run/seen.csr", "write", request];
     host.root_text(&write)?;
     let other = host.root_text(&["sh", "-ec", OTHER_KEY])?;
     let mut stolen = captured.clone();

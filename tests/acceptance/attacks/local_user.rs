@@ -22,8 +22,7 @@ fn a_local_user_cannot_inject_output_or_block_renewals() -> Outcome {
     let squat = ["systemd-run", "--unit=squatter", "--uid=eve", "perl", "-e"];
     host.root_text(&[&squat[..], &[SQUAT]].concat())?;
     until("eve listens", || {
-        host.root_text(&["ss", "-Hltn", "sport = :2379"])
-            .is_ok_and(|text| !text.is_empty())
+        host.root_text(&["ss", "-Hltn", "sport = :2379"]).is_ok_and(|text| !text.is_empty())
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");

@@ -47,18 +47,14 @@ mod soak {
         let directory = site.directory().to_owned();
         let bad = poisoned(site.archives(), &directory)?;
         let mirror = Mirror::new(&bad)?;
-        site.environment
-            .push(("XDG_CACHE_HOME", directory.join("cache")));
+        site.environment.push(("XDG_CACHE_HOME", directory.join("cache")));
         let mut variables = site.quickstart();
         variables["download_mirror"] = mirror.url().into();
         site.set(&variables)?;
 
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_output(&format!(
-            "SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is",
-            mirror.url()
-        ));
+        apply.expect_output(&format!("SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is", mirror.url()));
         for host in site.hosts() {
             let laid_down = host.root_text(&["ls", "/opt/etcd"]);
             assert!(laid_down.is_err(), "on {}", host.host_name());
@@ -68,8 +64,7 @@ mod soak {
         let believed = directory.join("believed");
         let sums = fs::read_to_string(bad.join(RELEASE).join("SHA256SUMS"))?;
         fs::write(&believed, sums + &fs::read_to_string(&known)?)?;
-        site.environment
-            .push(("ETCD_DOWNLOAD_SHA256SUMS", believed));
+        site.environment.push(("ETCD_DOWNLOAD_SHA256SUMS", believed));
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         let tail = |host: &lab::Host, path: &str| host.root_text(&["tail", "-c", "6", path]);
@@ -81,7 +76,10 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
-        plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile");
+        plan.expect_output(
+            "restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated \
+             meanwhile",
+        );
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         for (number, host) in (1..).zip(site.hosts()) {

@@ -20,8 +20,8 @@ const MEMORY: &str = ": < /proc/$pid/mem";
 fn reached(host: &Host, user: &str) -> Vec<&'static str> {
     let succeeds = |what: &&&str| {
         let script = format!(
-            "export pid=$(systemctl show -P MainPID etcd-demo-1); test $pid != 0; \
-             setpriv --reuid={user} --regid=etcd --clear-groups sh -ec '{what}'"
+            "export pid=$(systemctl show -P MainPID etcd-demo-1); test $pid != 0; setpriv \
+             --reuid={user} --regid=etcd --clear-groups sh -ec '{what}'"
         );
         host.root_text(&["sh", "-ec", &script]).is_ok()
     };
@@ -29,7 +29,8 @@ fn reached(host: &Host, user: &str) -> Vec<&'static str> {
 }
 
 /// Copies a client's certificate and key, as a client on another machine would keep them.
-const KEEP: &str = "cd /etc/etcd/ssl; for end in crt key; do cp -p etcd-demo-1-client.$end etcd-former-1-client.$end; done";
+const KEEP: &str = "cd /etc/etcd/ssl; for end in crt key; do cp -p etcd-demo-1-client.$end \
+                    etcd-former-1-client.$end; done";
 
 mod soak {
     use super::*;
@@ -56,22 +57,17 @@ resource "etcd_cluster" "neighbour" {
         let (host, member) = (&site.hosts()[0], site.member(1));
         member.etcdctl(&["put", "key", "value"])?;
         let shared = reached(host, "etcd");
-        assert!(
-            shared.starts_with(&TRIES[..6]),
-            "they share a user: {shared:?}"
-        );
+        assert!(shared.starts_with(&TRIES[..6]), "they share a user: {shared:?}");
 
         // One apply moves the members to a dedicated user, one at a time.
-        site.write(
-            "main.tf",
-            &both.replacen("\"etcd\"\n", "\"etcd-demo\"\n", 1),
-        )?;
+        site.write("main.tf", &both.replacen("\"etcd\"\n", "\"etcd-demo\"\n", 1))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("restart nodes 1, 2, 3 one at a time");
         plan.expect_output(
-        "restart nodes 1, 2, 3 one at a time (the leader last) as user etcd-demo, which takes ownership of its data and keys; 0 further failures",
-    );
+            "restart nodes 1, 2, 3 one at a time (the leader last) as user etcd-demo, which takes \
+             ownership of its data and keys; 0 further failures",
+        );
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
@@ -85,17 +81,12 @@ resource "etcd_cluster" "neighbour" {
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("toor is root on");
 
-        // A client of a destroyed cluster cannot access its successor, which gets a dedicated user by
-        // default.
+        // A client of a destroyed cluster cannot access its successor, which gets a dedicated user
+        // by default.
         host.root_text(&["sh", "-ec", KEEP])?;
         member.etcdctl_as("former", &["get", "key"])?;
         site.write("main.tf", &format!("{as_it_was}{neighbour}"))?;
-        let recreated = [
-            "apply",
-            "-auto-approve",
-            "-no-color",
-            "-replace=etcd_cluster.demo",
-        ];
+        let recreated = ["apply", "-auto-approve", "-no-color", "-replace=etcd_cluster.demo"];
         site.run(&recreated)?.expect_ok();
         member.etcdctl(&["put", "key", "newer"])?;
         let got = member.etcdctl_as("former", &["get", "key"]);

@@ -69,8 +69,7 @@ impl<'a> Attacker<'a> {
         self.host.root_text(&["sh", "-ec", BAIT, "sh", DATA])?;
         let uid = format!("--uid={}", self.user);
         let start = ["systemd-run", "--unit=exchange", &uid, "perl", "-e"];
-        self.host
-            .root_text(&[&start[..], &[EXCHANGE, DATA]].concat())?;
+        self.host.root_text(&[&start[..], &[EXCHANGE, DATA]].concat())?;
         work()?;
         self.host.root_text(&["systemctl", "stop", "exchange"])?;
         Ok(())

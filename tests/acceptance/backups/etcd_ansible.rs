@@ -16,8 +16,8 @@ const WITH_KMS: &str = "2026/12/demo-2026-12-26_12-28-23-online-snapshot.db.kms"
 const OFFLINE: &str = "2026/12/demo-2026-12-26_12-30-00-offline-snapshot.db.enc";
 
 /// What etcd-ansible does when the cluster is unhealthy.
-const COPY: &str =
-    "cd /root; cp /var/lib/etcd/etcd-demo-1/member/snap/db db; sha256sum db > db.sha256
+const COPY: &str = "cd /root; cp /var/lib/etcd/etcd-demo-1/member/snap/db db; sha256sum db > \
+                    db.sha256
 openssl enc -aes-256-cbc -salt -pbkdf2 -iter 100000 -pass pass:sesame -in db -out db.enc";
 
 #[test]
@@ -52,14 +52,15 @@ fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
         bucket.endpoint()
     );
     let list = format!(
-        "data \"etcd_backups\" \"demo\" {{\n cluster = \"demo\"\n {s3}\n}}\n\
-         output \"listed\" {{ value = [data.etcd_backups.demo.backups[*].path, data.etcd_backups.demo.newest.path] }}"
+        "data \"etcd_backups\" \"demo\" {{\n cluster = \"demo\"\n {s3}\n}}\noutput \"listed\" {{ \
+         value = [data.etcd_backups.demo.backups[*].path, data.etcd_backups.demo.newest.path] }}"
     );
     site.write("list.tf", &list)?;
     let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
     let restore = |from: &str, passphrase: &str| -> Outcome {
         let block = format!(
-            "restore {{\n from = \"{from}\"\n trigger = \"{from}\"\n passphrase = {passphrase}\n kms_endpoint = \"{}\"\n {s3}\n }}",
+            "restore {{\n from = \"{from}\"\n trigger = \"{from}\"\n passphrase = {passphrase}\n \
+             kms_endpoint = \"{}\"\n {s3}\n }}",
             kms.endpoint()
         );
         site.write("main.tf", &cluster)?;
@@ -67,36 +68,23 @@ fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
     };
     let expect_color = |color: &str| -> Outcome {
         site.apply()?.expect_ok();
-        assert_eq!(
-            member.etcdctl(&["get", "color", "--print-value-only"])?,
-            color
-        );
+        assert_eq!(member.etcdctl(&["get", "color", "--print-value-only"])?, color);
         Ok(())
     };
 
     restore("latest", "null")?;
     expect_color("blue")?;
     let listed: Json = serde_json::from_str(&site.run(&["output", "-json", "listed"])?.text)?;
-    assert_eq!(
-        listed,
-        json!([[OFFLINE, WITH_KMS, WITH_PASSPHRASE], WITH_KMS])
-    );
+    assert_eq!(listed, json!([[OFFLINE, WITH_KMS, WITH_PASSPHRASE], WITH_KMS]));
 
     let url = format!("s3://{}/etcd/demo/{WITH_KMS}", bucket.name());
-    for from in [
-        WITH_KMS,
-        &format!("etcd/demo/{WITH_KMS}"),
-        &url,
-        "latest-snapshot.db.kms",
-    ] {
+    for from in [WITH_KMS, &format!("etcd/demo/{WITH_KMS}"), &url, "latest-snapshot.db.kms"] {
         restore(from, "null")?;
-        site.plan()?
-            .expect_output(&format!("will be restored from {from}"));
+        site.plan()?.expect_output(&format!("will be restored from {from}"));
     }
-    for (passphrase, refusal) in [
-        ("null", "set restore.passphrase"),
-        ("\"other\"", "does not decrypt"),
-    ] {
+    for (passphrase, refusal) in
+        [("null", "set restore.passphrase"), ("\"other\"", "does not decrypt")]
+    {
         restore(WITH_PASSPHRASE, passphrase)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");

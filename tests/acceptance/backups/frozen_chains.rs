@@ -39,10 +39,8 @@ fn the_deltas_of_every_release_are_replayed() -> Outcome {
         member.etcdctl(change)?;
         scene.point(1)?;
     }
-    let (folder, identity) = (
-        scene.bucket.path("etcd"),
-        fs::read_to_string(site.directory().join(IDENTITY))?,
-    );
+    let (folder, identity) =
+        (scene.bucket.path("etcd"), fs::read_to_string(site.directory().join(IDENTITY))?);
     replay(&folder, &identity)?;
     let files: Vec<String> = list(&folder)?.into_iter().map(|file| file.path).collect();
     frozen::backup::keep("deltas", &folder, &files, &identity)?;
@@ -67,26 +65,13 @@ fn list(folder: &Path) -> Result<Vec<Listed>, Box<dyn Error>> {
 
 fn replay(folder: &Path, identity: &str) -> Outcome {
     let (snapshots, deltas) = (folder.join("demo"), folder.join("demo.deltas"));
-    let names = complete(&list(&snapshots)?)
-        .into_iter()
-        .map(|(name, _)| name)
-        .collect();
-    let recovery = select(
-        &Chains::read(&list(&deltas)?).windows(&names),
-        Target::Latest,
-    )?;
-    assert_eq!(
-        (recovery.revision, recovery.deltas.len()),
-        (4, 3),
-        "{recovery:?}"
-    );
+    let names = complete(&list(&snapshots)?).into_iter().map(|(name, _)| name).collect();
+    let recovery = select(&Chains::read(&list(&deltas)?).windows(&names), Target::Latest)?;
+    assert_eq!((recovery.revision, recovery.deltas.len()), (4, 3), "{recovery:?}");
     let database = tempfile::NamedTempFile::new()?;
     fs::write(
         &database,
-        decrypt(
-            fs::read(snapshots.join(recovery.snapshot.snapshot()))?,
-            identity,
-        )?,
+        decrypt(fs::read(snapshots.join(recovery.snapshot.snapshot()))?, identity)?,
     )?;
     let mut changes = Vec::new();
     for delta in &recovery.deltas {

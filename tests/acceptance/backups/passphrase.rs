@@ -15,10 +15,7 @@ const PASSPHRASE: &str = "correct horse battery staple";
 
 /// Runs a command of the provider binary in the working directory.
 fn cli(site: &Site, words: &[&str]) -> Result<Run, Box<dyn Error>> {
-    let (provider, host) = (
-        tests::workdir::provider(&lab::Home::open()?)?,
-        &site.hosts()[0],
-    );
+    let (provider, host) = (tests::workdir::provider(&lab::Home::open()?)?, &site.hosts()[0]);
     let mut command = Command::new(provider.binary);
     command.current_dir(site.directory()).args(words);
     command.args(["--ssh-config", "none", "--user", host.user()]);
@@ -29,8 +26,7 @@ fn cli(site: &Site, words: &[&str]) -> Result<Run, Box<dyn Error>> {
 
 /// Starts a bucket, and writes a schedule with `lines` and the `passphrase` block of the guide.
 fn schedule(site: &mut Site, lines: &str) -> Result<Bucket, Box<dyn Error>> {
-    site.environment
-        .push(("TF_VAR_passphrase", PASSPHRASE.into()));
+    site.environment.push(("TF_VAR_passphrase", PASSPHRASE.into()));
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let text = format!(
@@ -63,20 +59,12 @@ fn schedule(site: &mut Site, lines: &str) -> Result<Bucket, Box<dyn Error>> {
 
 /// Replaces `identity.txt` with the key in a manifest, by the guide's procedure.
 fn unlock(age: &Age, manifest: &Path, directory: &Path) -> Outcome {
-    fs::copy(
-        manifest,
-        directory.join(manifest.file_name().ok_or("a name")?),
-    )?;
+    fs::copy(manifest, directory.join(manifest.file_name().ok_or("a name")?))?;
     let commands = code(BY_HAND, "### Decrypt with a passphrase", "shell")?.concat();
     // age reads a passphrase only from a terminal.
     let mut script = Command::new("sh");
-    script.args([
-        "-c",
-        r#"echo "$1" | script --quiet --return --command "$2" /dev/null"#,
-    ]);
-    script
-        .args(["sh", PASSPHRASE, &commands])
-        .current_dir(directory);
+    script.args(["-c", r#"echo "$1" | script --quiet --return --command "$2" /dev/null"#]);
+    script.args(["sh", PASSPHRASE, &commands]).current_dir(directory);
     script.env("PATH", format!("{}:/usr/bin:/bin", age.programs.display()));
     Run::from(script.env("SHELL", "/bin/sh").output()?).expect_ok();
     Ok(())
@@ -122,9 +110,7 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let id = id.as_str().ok_or("an id")?;
     let old = |month: &str, day: &str, ending: &str| {
-        bucket.path(&format!(
-            "etcd/demo/2020/{month}/2020{month}{day}T000000Z-{id}-demo{ending}"
-        ))
+        bucket.path(&format!("etcd/demo/2020/{month}/2020{month}{day}T000000Z-{id}-demo{ending}"))
     };
     let days = [("01", "10", false), ("02", "10", false), ("03", "05", true)];
     for (month, day, _) in days.into_iter().chain([("02", "20", true)]) {
@@ -137,21 +123,14 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     taken.expect_ok();
     member.etcdctl(&["put", "color", "red"])?;
     for (month, day, is_kept) in days {
-        assert_eq!(
-            old(month, day, ".db.age").exists(),
-            is_kept,
-            "{month} {day}"
-        );
+        assert_eq!(old(month, day, ".db.age").exists(), is_kept, "{month} {day}");
     }
     let taken: Json = serde_json::from_str(&taken.text)?;
     let listed = cli(&site, &["backups", "demo", "--json", "--limit", "2"])?;
     listed.expect_ok();
     let listed: Json = serde_json::from_str(&listed.text)?;
     let path = listed[0]["backups"][0]["path"].as_str().ok_or("a path")?;
-    assert_eq!(
-        taken[0]["location"],
-        format!("s3://{}/etcd/demo/{path}", bucket.name())
-    );
+    assert_eq!(taken[0]["location"], format!("s3://{}/etcd/demo/{path}", bucket.name()));
     assert_eq!(listed[0]["count"], backups(&bucket, ".db.age").len());
     assert_eq!(listed[1]["backups"][0]["path"], path, "{listed}");
     let first = &hosts[0].address().to_string();
@@ -162,15 +141,8 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     // Stock tools restore it.
     let by_hand = site.directory().join("by-hand");
     fs::create_dir(&by_hand)?;
-    let (age, sealed) = (
-        Age::new(&by_hand)?,
-        bucket.path(&format!("etcd/demo/{path}")),
-    );
-    unlock(
-        &age,
-        &sealed.with_extension("").with_extension("json"),
-        &by_hand,
-    )?;
+    let (age, sealed) = (Age::new(&by_hand)?, bucket.path(&format!("etcd/demo/{path}")));
+    unlock(&age, &sealed.with_extension("").with_extension("json"), &by_hand)?;
     age.open(&sealed, &by_hand)?;
     let restored = fs::read(by_hand.join("restored/member/snap/db"))?;
     assert!(restored.windows(5).any(|bytes| bytes == b"green"));
@@ -187,13 +159,11 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
         local.ok_or("a snapshot")?.display()
     );
     restore(&local)?;
-    site.plan()?
-        .expect_output("Cluster demo will be restored from /");
+    site.plan()?.expect_output("Cluster demo will be restored from /");
     let latest = guide("## 5. Restore", &bucket, &age)?;
     let with = |passphrase: &str| latest.replace("identity = file(\"identity.txt\")", passphrase);
     restore(&with("passphrase = \"another\""))?;
-    site.plan()?
-        .expect_output("restore.passphrase does not decrypt 20");
+    site.plan()?.expect_output("restore.passphrase does not decrypt 20");
     restore(&with("passphrase = var.passphrase"))?;
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
@@ -219,18 +189,17 @@ mod soak {
 
     /// Writes 300 MiB that zstd cannot compress, so that every upload buffer fills.
     const FILL: &str = "for key in $(seq 300); do head -c 1048576 /dev/urandom | /opt/bin/etcdctl \
-        --endpoints https://$1:2379 --cacert /etc/etcd/ssl/main-root_ca.crt --command-timeout 60s \
-        --cert /etc/etcd/ssl/etcd-demo-1-client.crt --key /etc/etcd/ssl/etcd-demo-1-client.key put $key; done";
+                        --endpoints https://$1:2379 --cacert /etc/etcd/ssl/main-root_ca.crt \
+                        --command-timeout 60s --cert /etc/etcd/ssl/etcd-demo-1-client.crt --key \
+                        /etc/etcd/ssl/etcd-demo-1-client.key put $key; done";
 
     #[test]
     fn a_repair_starts_a_new_chain_only_with_a_new_passphrase() -> Outcome {
         let mut site = Site::prepared("passphrase-chain", vec![HostSpec::new(Release::Bookworm)])?;
-        let bucket = schedule(
-            &mut site,
-            "point_in_time_recovery {\n interval = \"15m\"\n }",
-        )?;
+        let bucket = schedule(&mut site, "point_in_time_recovery {\n interval = \"15m\"\n }")?;
         site.apply()?.expect_ok();
-        // Returns the number of chains. The repair generates a new key, under the same secrets_version.
+        // Returns the number of chains. The repair generates a new key, under the same
+        // secrets_version.
         let repair_and_write = |site: &Site, color: &str| -> Result<usize, Box<dyn Error>> {
             let host = &site.hosts()[0];
             host.root_text(&["rm", "/etc/etcd-node/secrets/backup-demo.json"])?;
@@ -248,18 +217,15 @@ mod soak {
 
         // The plan decrypts the snapshot and every delta with the new passphrase.
         let latest = guide("## 5. Restore", &bucket, &Age::new(site.directory())?)?;
-        let latest = latest.replace(
-            "identity = file(\"identity.txt\")",
-            "passphrase = var.passphrase",
-        );
+        let latest =
+            latest.replace("identity = file(\"identity.txt\")", "passphrase = var.passphrase");
         site.write("main.tf", &site.with(&latest)?)?;
-        site.plan()?
-            .expect_output("restored to revision 3 or later");
+        site.plan()?.expect_output("restored to revision 3 or later");
         site.down()
     }
 
-    /// The code of the unoptimised helper is larger than that of a release, so only the heap and the stacks are
-    /// counted. Of the 64 MiB that a backup may use, 16 are left for the code.
+    /// The code of the unoptimised helper is larger than that of a release, so only the heap and
+    /// the stacks are counted. Of the 64 MiB that a backup may use, 16 are left for the code.
     #[test]
     fn compression_and_a_passphrase_keep_the_helper_under_48_mib_of_heap() -> Outcome {
         let host = HostSpec::new(Release::Bookworm);

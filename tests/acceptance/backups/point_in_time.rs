@@ -50,12 +50,7 @@ impl Scene {
         let age = Age::new(site.directory())?;
         let main = site.with(cluster)?;
         site.write("main.tf", &main)?;
-        Ok(Self {
-            site,
-            bucket,
-            age,
-            main,
-        })
+        Ok(Self { site, bucket, age, main })
     }
 
     /// The schedule with the guide's block and more lines.
@@ -78,15 +73,10 @@ impl Scene {
             .ok_or_else(|| text.clone())?;
         assert!(Target::time(time).is_some(), "{text}");
         until("the recovery point is in the past", || {
-            let now = SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap_or_default();
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             rfc3339(i64::try_from(now.as_millis()).unwrap_or_default()).as_str() >= time
         })?;
-        Ok(Point {
-            revision: revision.parse()?,
-            time: time.to_owned(),
-        })
+        Ok(Point { revision: revision.parse()?, time: time.to_owned() })
     }
 
     /// Configures the guide's restore with these lines in place of its `to_time`.
@@ -103,18 +93,11 @@ impl Scene {
     pub(crate) fn windows(&self) -> Result<Vec<Json>, Box<dyn Error>> {
         let list = guide("## List the backups", &self.bucket, &self.age)?;
         let list = list.lines().filter(|line| !line.contains("access_key"));
-        let list = list
-            .collect::<Vec<_>>()
-            .join("\n")
-            .replace("demo.backups", "demo.recovery_windows");
+        let list =
+            list.collect::<Vec<_>>().join("\n").replace("demo.backups", "demo.recovery_windows");
         self.site.write("list.tf", &list)?;
-        self.site
-            .run(&["apply", "-refresh-only", "-auto-approve"])?
-            .expect_ok();
-        let output = self
-            .site
-            .command(&["output", "-json", "backups"])?
-            .output()?;
+        self.site.run(&["apply", "-refresh-only", "-auto-approve"])?.expect_ok();
+        let output = self.site.command(&["output", "-json", "backups"])?.output()?;
         Ok(serde_json::from_slice(&output.stdout)?)
     }
 }
@@ -122,8 +105,10 @@ impl Scene {
 /// A shell function that writes a number of values of 1 MB to the first member.
 const PUT: &str = "cd /etc/etcd/ssl; put() {
   for number in $(seq $1); do
-    head -c 1000000 /dev/zero | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \
-      --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put large > /dev/null
+    head -c 1000000 /dev/zero \
+                   | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert \
+                   main-root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key \
+                   put large > /dev/null
   done
 }";
 
@@ -132,16 +117,10 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     let scene = Scene::new("pitr", 3, "admin_user = \"root\"")?;
     let (site, member) = (&scene.site, scene.site.member(1));
     let rehearsal = code(BACKUP_GUIDE, "## 4. Test restores", "terraform")?.concat();
-    let rehearsal = rehearsal
-        .replace("secrets_version = 1", "")
-        .replace("Sun 04:00", "yearly");
+    let rehearsal = rehearsal.replace("secrets_version = 1", "").replace("Sun 04:00", "yearly");
     site.write("schedule.tf", &scene.schedule("15m", &rehearsal)?)?;
     site.apply()?.expect_ok();
-    for words in [
-        "user add root:secret",
-        "user grant-role root root",
-        "auth enable",
-    ] {
+    for words in ["user add root:secret", "user grant-role root root", "auth enable"] {
         member.etcdctl(&words.split(' ').collect::<Vec<_>>())?;
     }
     let etcdctl = |words: &str| {
@@ -162,22 +141,14 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     let rehearsed =
         site.hosts()[0].root_text(&["/opt/etcd-node/current/etcd-node", "rehearse", "demo"])?;
     let expected = format!("the deltas were replayed to revision {}", after.revision);
-    assert!(
-        rehearsed.contains(&expected) && rehearsed.ends_with("with all 1 keys"),
-        "{rehearsed}"
-    );
+    assert!(rehearsed.contains(&expected) && rehearsed.ends_with("with all 1 keys"), "{rehearsed}");
     site.expect_no_change()?;
 
     // Neither a time without a recovery point nor a corrupt delta stops a member.
     scene.restore("first", "to_time = \"2020-01-01T00:00:00Z\"")?;
-    site.plan()?
-        .expect_output("The target is outside every recovery window");
+    site.plan()?.expect_output("The target is outside every recovery window");
     scene.restore("first", &format!("to_time = \"{}\"", before.time))?;
-    let pid = || {
-        member
-            .host
-            .root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"])
-    };
+    let pid = || member.host.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"]);
     let ending = format!("-{}-{}.delta.age", before.revision - 1, before.revision);
     let delta = found(&scene.bucket.path("etcd/demo.deltas"), &ending).remove(0);
     let (sealed, running) = (fs::read(&delta)?, pid()?);
@@ -188,20 +159,12 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
 
     let restored = site.apply()?;
     restored.expect_ok();
-    restored.expect_output(&format!(
-        "restored to exactly revision {},",
-        before.revision
-    ));
-    assert_eq!(
-        (value("color")?, value("later")?),
-        ("green".to_owned(), String::new())
-    );
+    restored.expect_output(&format!("restored to exactly revision {},", before.revision));
+    assert_eq!((value("color")?, value("later")?), ("green".to_owned(), String::new()));
     let attached = etcdctl(&format!("lease timetolive {lease} --keys"))?;
-    assert!(
-        attached.contains("TTL(3000s)") && attached.contains("[color]"),
-        "{attached}"
-    );
-    // With `--cluster`, etcd 3.5 can reject the token on a member that has not applied the login yet.
+    assert!(attached.contains("TTL(3000s)") && attached.contains("[color]"), "{attached}");
+    // With `--cluster`, etcd 3.5 can reject the token on a member that has not applied the login
+    // yet.
     let hash = |number| -> Result<u64, Box<dyn Error>> {
         let words = ["endpoint", "hashkv", "-w", "json", "--user=root:secret"];
         let text = site.member(number).etcdctl(&words)?;
@@ -224,8 +187,7 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     etcdctl("put color black")?;
     let last = scene.point(1)?.revision;
     scene.restore("second", "")?;
-    site.run(&["plan", "-no-color", "-out=plan"])?
-        .expect_output(&format!(".db.age@{last}"));
+    site.run(&["plan", "-no-color", "-out=plan"])?.expect_output(&format!(".db.age@{last}"));
     etcdctl("put color white")?;
     scene.point(1)?;
     site.run(&["apply", "-no-color", "plan"])?.expect_ok();
@@ -236,13 +198,8 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     site.write("schedule.tf", &schedule(&scene.bucket, &scene.age)?)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    let timers = member
-        .host
-        .root_text(&["systemctl", "list-timers", "--no-legend", "etcd-*"])?;
-    assert!(
-        timers.contains("etcd-backup-demo") && !timers.contains("etcd-delta-demo"),
-        "{timers}"
-    );
+    let timers = member.host.root_text(&["systemctl", "list-timers", "--no-legend", "etcd-*"])?;
+    assert!(timers.contains("etcd-backup-demo") && !timers.contains("etcd-delta-demo"), "{timers}");
     scene.site.down()
 }
 
@@ -267,7 +224,8 @@ mod soak {
         // The unit's sandbox must let the helper read the member's database.
         let save = |megabytes: u32| {
             let script = format!(
-                "{PUT}; put {megabytes}; systemctl start etcd-delta-demo; cat /var/log/etcd-backups/demo.log"
+                "{PUT}; put {megabytes}; systemctl start etcd-delta-demo; cat \
+                 /var/log/etcd-backups/demo.log"
             );
             host.root_text(&["sh", "-ec", &script])
         };
@@ -280,10 +238,7 @@ mod soak {
         );
         save(2)?;
         let windows = scene.windows()?;
-        let ends: Vec<&Json> = windows
-            .iter()
-            .map(|window| &window["to_revision"])
-            .collect();
+        let ends: Vec<&Json> = windows.iter().map(|window| &window["to_revision"]).collect();
         assert_eq!(ends, [58, 1], "{windows:#?}");
         scene.site.down()
     }
@@ -293,11 +248,7 @@ mod soak {
     fn a_chain_starts_although_the_writes_during_its_snapshot_exceed_one_delta() -> Outcome {
         let scene = Scene::new("busy", 1, "# one member")?;
         let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-        let gateway = site
-            .lab
-            .network()
-            .ok_or("a network")?
-            .gateway(lab::Family::V4);
+        let gateway = site.lab.network().ok_or("a network")?.gateway(lab::Family::V4);
         let address = TcpListener::bind((gateway, 0))?.local_addr()?;
         let ping = format!("ping {{ success_url = \"http://{address}/\" }}");
         site.write("schedule.tf", &scene.schedule("15m", &ping)?)?;
@@ -306,11 +257,10 @@ mod soak {
         shell("systemctl stop 'etcd-*.timer' etcd-delta-demo etcd-backup-demo; put 55")?;
         let monitor = TcpListener::bind(address)?;
         shell("systemctl start --no-block etcd-delta-demo")?;
-        until("the snapshot exists", || {
-            timelines(&scene.bucket).len() == 2
-        })?;
+        until("the snapshot exists", || timelines(&scene.bucket).len() == 2)?;
         shell("put 30")?;
-        let buffers = "find -L /proc/$(systemctl show -P MainPID etcd-delta-demo)/fd -type f -links 0 -printf '%s\\n'";
+        let buffers = "find -L /proc/$(systemctl show -P MainPID etcd-delta-demo)/fd -type f \
+                       -links 0 -printf '%s\\n'";
         until("most of those writes are buffered", || {
             shell(buffers).is_ok_and(|sizes| {
                 sizes.lines().flat_map(str::parse::<u64>).sum::<u64>() > 30_000_000
@@ -320,10 +270,7 @@ mod soak {
         drop(monitor);
         shell("systemctl start etcd-delta-demo")?;
         let window = &scene.windows()?[0];
-        assert_eq!(
-            [&window["from_revision"], &window["to_revision"]],
-            [56, 116]
-        );
+        assert_eq!([&window["from_revision"], &window["to_revision"]], [56, 116]);
         scene.restore("now", "")?;
         let restored = site.apply()?;
         restored.expect_ok();

@@ -13,8 +13,9 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     // The CA outlives the hosts of the cluster.
     let ca = format!("{{ host = \"{}\" }}", site.hosts()[3].address());
     let backed_up = site.with("")?.replace("local.nodes[\"1\"]", &ca) + &schedule(&bucket, &age)?;
-    let neighbour = "resource \"etcd_cluster\" \"events\" {\n name = \"events\"\n issuer = etcd_step_ca.main.issuer\n nodes = \
-                     local.nodes\n client_port = 2479\n peer_port = 2480\n}\n";
+    let neighbour = "resource \"etcd_cluster\" \"events\" {\n name = \"events\"\n issuer = \
+                     etcd_step_ca.main.issuer\n nodes = local.nodes\n client_port = 2479\n \
+                     peer_port = 2480\n}\n";
     site.write("neighbour.tf", neighbour)?;
     site.write("main.tf", &backed_up)?;
     site.apply()?.expect_ok();
@@ -28,13 +29,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
 
     // No member is stopped for a wrong key, a flipped bit, or a truncated or empty object.
     let pid = |cluster: &str| {
-        member.host.root_text(&[
-            "systemctl",
-            "show",
-            "-P",
-            "MainPID",
-            &format!("etcd-{cluster}-1"),
-        ])
+        member.host.root_text(&["systemctl", "show", "-P", "MainPID", &format!("etcd-{cluster}-1")])
     };
     let pids = (pid("demo")?, pid("events")?);
     site.write("main.tf", &site.with(&restore)?)?;
@@ -42,12 +37,9 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     let sealed = fs::read(&backup)?;
     let mut flipped = sealed.clone();
     flipped[sealed.len() / 2] ^= 1;
-    for damaged in [
-        &age.sealed_for_another(site.directory())?,
-        &flipped,
-        &sealed[..sealed.len() / 2],
-        &[],
-    ] {
+    for damaged in
+        [&age.sealed_for_another(site.directory())?, &flipped, &sealed[..sealed.len() / 2], &[]]
+    {
         fs::write(&backup, damaged)?;
         let refused = site.apply()?;
         refused.expect_output("Nothing was changed. Choose another backup");
@@ -63,11 +55,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("stop all members and restore backup latest");
     plan.expect_output("Cluster demo will be restored from 20");
-    let events = Member {
-        cluster: "events",
-        port: 2479,
-        ..site.member(1)
-    };
+    let events = Member { cluster: "events", port: 2479, ..site.member(1) };
     while_writing(&[events], || {
         site.apply()?.expect_ok();
         Ok(())
@@ -77,16 +65,9 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     assert_eq!(member.etcdctl(&["get", "later"])?, "");
     let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
     let status: serde_json::Value = serde_json::from_str(&status)?;
-    let revision = status[0]["Status"]["header"]["revision"]
-        .as_i64()
-        .ok_or("a revision")?;
-    assert!(
-        revision > 1_000_000_000,
-        "the revision must be bumped for watchers: {revision}"
-    );
-    let watched = member
-        .etcdctl(&["watch", "color", "--rev=5"])
-        .expect_err("its revision is gone");
+    let revision = status[0]["Status"]["header"]["revision"].as_i64().ok_or("a revision")?;
+    assert!(revision > 1_000_000_000, "the revision must be bumped for watchers: {revision}");
+    let watched = member.etcdctl(&["watch", "color", "--rev=5"]).expect_err("its revision is gone");
     assert!(watched.to_string().contains("compacted"), "{watched}");
     assert!(member.etcdctl(&["member", "list"])?.lines().count() == 3);
     site.expect_no_change()?;
@@ -110,18 +91,11 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     .expect_ok();
     site.write("neighbour.tf", "")?;
     on(&site, &[4])?;
-    let member = Member {
-        host: &site.hosts()[3],
-        ..member
-    };
+    let member = Member { host: &site.hosts()[3], ..member };
     site.write("main.tf", &backed_up)?;
     let recreated = site.with(&restore.replace("trigger ", "# trigger "))?;
-    site.write(
-        "main.tf",
-        &recreated.replace("# trigger ", "gone_nodes = [\"3\"] #"),
-    )?;
-    site.plan()?
-        .expect_output("The CA main serves another cluster named demo");
+    site.write("main.tf", &recreated.replace("# trigger ", "gone_nodes = [\"3\"] #"))?;
+    site.plan()?.expect_output("The CA main serves another cluster named demo");
     site.write(
         "main.tf",
         &recreated.replace("# trigger ", "gone_nodes = [\"1\", \"2\", \"3\"] #"),
@@ -146,9 +120,10 @@ mod soak {
         member.etcdctl(&["put", "color", "green"])?;
         member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
         let snapshot = fs::read(host.root_directory().join("root/snapshot.db"))?;
-        let copy = "resource \"etcd_cluster\" \"copy\" {\n name = \"copy\"\n issuer = etcd_step_ca.main.issuer\n \
-                nodes = local.nodes\n client_port = 2479\n peer_port = 2480\n wal_dir = \"/srv/wal\"\n \
-                restore {\n from = \"./snapshot.db\"\n }\n}\n";
+        let copy = "resource \"etcd_cluster\" \"copy\" {\n name = \"copy\"\n issuer = \
+                    etcd_step_ca.main.issuer\n nodes = local.nodes\n client_port = 2479\n \
+                    peer_port = 2480\n wal_dir = \"/srv/wal\"\n restore {\n from = \
+                    \"./snapshot.db\"\n }\n}\n";
         site.write("copy.tf", copy)?;
 
         // A truncated snapshot ends the creation on a host that has everything but the data.
@@ -156,8 +131,8 @@ mod soak {
         fs::write(&file, &snapshot[..snapshot.len() / 2])?;
         site.apply()?.expect_output("the snapshot is corrupt");
         // The state after a power cut between the restore's two renames.
-        let reboot = "cd /srv/wal/etcd-copy-1.wal; mkdir wal; chown --reference=. wal; \
-                  systemctl start --no-block etcd-copy-1";
+        let reboot = "cd /srv/wal/etcd-copy-1.wal; mkdir wal; chown --reference=. wal; systemctl \
+                      start --no-block etcd-copy-1";
         host.root_text(&["sh", "-ec", reboot])?;
         until("systemd retries the unit", || {
             host.root_text(&["systemctl", "show", "-P", "SubState", "etcd-copy-1"])
@@ -166,11 +141,7 @@ mod soak {
 
         fs::write(&file, snapshot)?;
         site.apply()?.expect_ok();
-        let restored = Member {
-            cluster: "copy",
-            port: 2479,
-            ..member
-        };
+        let restored = Member { cluster: "copy", port: 2479, ..member };
         assert!(restored.etcdctl(&["get", "color"])?.ends_with("green"));
         site.expect_no_change()?;
         site.down()

@@ -7,11 +7,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     let mut site =
         Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     log_in(&mut site);
-    let (bucket, age, kms) = (
-        Bucket::start()?,
-        Age::new(site.directory())?,
-        Cloud::start(),
-    );
+    let (bucket, age, kms) = (Bucket::start()?, Age::new(site.directory())?, Cloud::start());
     let former = fs::read_to_string(site.directory().join("main.tf"))?;
     site.apply()?.expect_ok();
     let member = site.member(1);
@@ -19,7 +15,8 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
 
     // The machine that runs the CLI has the credentials, and the hosts need none.
     let s3 = format!(
-        "s3 {{\n bucket = \"{}\"\n endpoint = \"{}\"\n access_key_id = \"{}\"\n secret_access_key = \"{}\"\n }}",
+        "s3 {{\n bucket = \"{}\"\n endpoint = \"{}\"\n access_key_id = \"{}\"\n secret_access_key \
+         = \"{}\"\n }}",
         bucket.name(),
         bucket.endpoint(),
         bucket::KEY,
@@ -27,8 +24,9 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     );
     let snapshot = |day: &str| {
         format!(
-            "resource \"etcd_snapshot\" \"now\" {{\n cluster = etcd_cluster.demo.cluster\n triggers = {{ day = \"{day}\" }}\n \
-             kms_key_id = \"alias/backups\"\n kms_endpoint = \"{}\"\n {s3}\n}}\n",
+            "resource \"etcd_snapshot\" \"now\" {{\n cluster = etcd_cluster.demo.cluster\n \
+             triggers = {{ day = \"{day}\" }}\n kms_key_id = \"alias/backups\"\n kms_endpoint = \
+             \"{}\"\n {s3}\n}}\n",
             kms.endpoint()
         )
     };
@@ -44,22 +42,21 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
 
     // A snapshot that stays on a host needs no credentials.
     let on_host = format!(
-        "resource \"etcd_snapshot\" \"here\" {{\n cluster = etcd_cluster.demo.cluster\n node = \"1\"\n recipients = [\"{}\"]\n}}\n",
+        "resource \"etcd_snapshot\" \"here\" {{\n cluster = etcd_cluster.demo.cluster\n node = \
+         \"1\"\n recipients = [\"{}\"]\n}}\n",
         age.recipient
     );
     site.write("main.tf", &(former.clone() + &on_host))?;
     site.apply()?.expect_ok();
     let path = site.state("etcd_snapshot.here")?["path"].clone();
-    let path = format!(
-        "/var/lib/etcd/backups/demo/{}",
-        path.as_str().ok_or("a path")?
-    );
+    let path = format!("/var/lib/etcd/backups/demo/{}", path.as_str().ok_or("a path")?);
     let facts = site.hosts()[0].root_text(&["stat", "-c", "%U %a", &path])?;
     assert_eq!(facts, "root 600");
 
     // A KMS key decrypts it without an identity.
     let restore = format!(
-        "restore {{\n from = \"{first}\"\n trigger = \"monday\"\n kms_endpoint = \"{}\"\n {s3}\n }}",
+        "restore {{\n from = \"{first}\"\n trigger = \"monday\"\n kms_endpoint = \"{}\"\n {s3}\n \
+         }}",
         kms.endpoint()
     );
     site.write("main.tf", &former)?;
@@ -92,10 +89,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
         kms.put(&format!("demo/{path}"), vec![0]);
     }
     kms.fail("PutObject", Fault::Error(403, "AccessDenied"));
-    let both = format!(
-        "{{\n s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n }}",
-        kms.endpoint()
-    );
+    let both = format!("{{\n s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n }}", kms.endpoint());
     site.write("main.tf", &former)?;
     site.write("main.tf", &site.with(&last("beside").replace('{', &both))?)?;
     site.apply()?.expect_ok();
@@ -110,9 +104,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     removed.expect_ok();
     removed.expect_output("The final snapshot of cluster demo was saved");
     removed.expect_output("It is stored in /");
-    let kept = found(&site.directory().join("kept"), ".db.age")
-        .pop()
-        .ok_or("a snapshot")?;
+    let kept = found(&site.directory().join("kept"), ".db.age").pop().ok_or("a snapshot")?;
     let restore = format!(
         "restore {{\n from = \"{}\"\n identity = file(\"identity.txt\")\n }}",
         kept.display()

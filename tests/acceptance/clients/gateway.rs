@@ -24,20 +24,16 @@ resource "etcd_cluster" "other" {
 }
 "#;
 
-/// Reads the key `foo` on `host` with the certificate at `stem`. Returns the response or curl's error.
+/// Reads the key `foo` on `host` with the certificate at `stem`. Returns the response or curl's
+/// error.
 pub(crate) fn read(host: &Host, stem: &str, options: &str) -> Result<String, Box<dyn Error>> {
-    curl(
-        host,
-        stem,
-        "kv/range",
-        &format!(r#"-d '{{"key":"Zm9v"}}' {options}"#),
-    )
+    curl(host, stem, "kv/range", &format!(r#"-d '{{"key":"Zm9v"}}' {options}"#))
 }
 
 fn curl(host: &Host, stem: &str, path: &str, options: &str) -> Result<String, Box<dyn Error>> {
     let script = format!(
-        "curl -sS -m 10 --cacert /etc/etcd/ssl/root_ca.crt --cert {stem}.crt --key {stem}.key {options} \
-         https://127.0.0.1:2379/v3/{path} 2>&1 || true"
+        "curl -sS -m 10 --cacert /etc/etcd/ssl/root_ca.crt --cert {stem}.crt --key {stem}.key \
+         {options} https://127.0.0.1:2379/v3/{path} 2>&1 || true"
     );
     Ok(host.root_text(&["sh", "-c", &script])?)
 }
@@ -149,12 +145,9 @@ resource "etcd_step_ca" "next" {
         assert_eq!(refused.code, 1, "{refused}");
         refused.expect_output("sans cannot be used with http_gateway");
         let certificates = NAMELESS.replace("each.value", "null");
-        // Whichever of the member's own certificates the gateway presented, it would be an administrator.
-        for user in [
-            "root",
-            "demo.client.etcd.internal",
-            "demo.server.etcd.internal",
-        ] {
+        // Whichever of the member's own certificates the gateway presented, it would be an
+        // administrator.
+        for user in ["root", "demo.client.etcd.internal", "demo.server.etcd.internal"] {
             let member = site.member(1);
             member.etcdctl(&["user", "add", &format!("{user}:password")])?;
             member.etcdctl(&["user", "grant-role", user, "root"])?;
@@ -165,11 +158,9 @@ resource "etcd_step_ca" "next" {
             let lines = format!("version = \"{version}\"");
             site.write("main.tf", &(single(&site, "main", &lines) + &certificates))?;
             site.apply()?.expect_ok();
-            // etcd ignores the common name of the gateway's certificate only if the request has this header.
-            expect(
-                &read(host, plain, "-H 'Accept: */*'")?,
-                "user name is empty",
-            );
+            // etcd ignores the common name of the gateway's certificate only if the request has
+            // this header.
+            expect(&read(host, plain, "-H 'Accept: */*'")?, "user name is empty");
             expect(&read(host, plain, "-H Accept:")?, "permission denied");
             let login = r#"-d '{"name":"root","password":"password"}'"#;
             let login = curl(host, plain, "auth/authenticate", login)?;
@@ -177,15 +168,8 @@ resource "etcd_step_ca" "next" {
             let token = session["token"].as_str().ok_or(login.as_str())?;
             let header = format!("-H 'Authorization: {token}'");
             expect(&read(host, plain, &header)?, "cluster_id");
-            expect(
-                &read(host, &format!("{MEMBER}-client"), &header)?,
-                "CommonName",
-            );
-            for stem in [
-                "/root/named/dns",
-                "/root/named/ip",
-                &format!("{MEMBER}-server"),
-            ] {
+            expect(&read(host, &format!("{MEMBER}-client"), &header)?, "CommonName");
+            for stem in ["/root/named/dns", "/root/named/ip", &format!("{MEMBER}-server")] {
                 expect_rejected(host, stem)?;
             }
         }
@@ -225,10 +209,7 @@ resource "etcd_step_ca" "next" {
         while_writing(&members, || site.apply().map(|apply| apply.expect_ok()))?;
         site.expect_no_change()?;
         expect(&read(host, CLIENT, "--tlsv1.3")?, "404");
-        expect(
-            &read(host, CLIENT, "--tls-max 1.2")?,
-            "alert protocol version",
-        );
+        expect(&read(host, CLIENT, "--tls-max 1.2")?, "alert protocol version");
         host.root_text(&["test", "!", "-e", &format!("{MEMBER}-gateway.pem")])?;
         site.down()
     }

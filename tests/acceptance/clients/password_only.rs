@@ -88,14 +88,16 @@ impl Scene {
         self.site.run(&["state", "rm", &address])?.expect_ok();
         self.site.write("snapshot.tf", "")?;
         Ok(format!(
-            "restore {{\n from = {from}\n trigger = \"{name}\"\n identity = file(\"identity.txt\")\n}}"
+            "restore {{\n from = {from}\n trigger = \"{name}\"\n identity = \
+             file(\"identity.txt\")\n}}"
         ))
     }
 
     /// Runs a script on a host, counted from 1, and returns both output streams.
     pub(crate) fn shell(&self, number: usize, script: &str) -> Result<String, Box<dyn Error>> {
         let script = format!(
-            "export PATH=$PATH:/opt/bin; cd /root; cp /etc/etcd/ssl/root_ca.crt ca.crt; exec 2>&1\n{script}\ntrue"
+            "export PATH=$PATH:/opt/bin; cd /root; cp /etc/etcd/ssl/root_ca.crt ca.crt; exec \
+             2>&1\n{script}\ntrue"
         );
         Ok(self.site.hosts()[number - 1].root_text(&["sh", "-c", &script])?)
     }
@@ -109,18 +111,14 @@ impl Scene {
         Ok(())
     }
 
-    /// Checks on these hosts that a password is both sufficient and necessary, with the guide's commands.
+    /// Checks on these hosts that a password is both sufficient and necessary, with the guide's
+    /// commands.
     pub(crate) fn expect_protected(&self, numbers: &[usize]) -> Outcome {
         let commands = code(GUIDE, "### Connect", "shell")?.concat();
         for &number in numbers {
-            let output = self.shell(
-                number,
-                &format!("echo app-password > password.txt\n{commands}"),
-            )?;
-            assert!(
-                output.starts_with("OK") && output.contains(r#""value":"MQ==""#),
-                "{output}"
-            );
+            let output =
+                self.shell(number, &format!("echo app-password > password.txt\n{commands}"))?;
+            assert!(output.starts_with("OK") && output.contains(r#""value":"MQ==""#), "{output}");
             self.expect(number, "get /app/a", NO_USER)?;
         }
         Ok(())
@@ -132,10 +130,7 @@ impl Scene {
         let first = self.shell(numbers[0], &script)?;
         let secret = first.lines().nth(2).ok_or(first.as_str())?;
         for &number in numbers {
-            assert!(
-                self.shell(number, &script)? == first,
-                "host {number} has another key"
-            );
+            assert!(self.shell(number, &script)? == first, "host {number} has another key");
         }
         let state = fs::read_to_string(self.site.directory().join("terraform.tfstate"))?;
         assert!(!state.contains(secret));
@@ -146,9 +141,7 @@ impl Scene {
     fn needs_authentication_first(&self) -> Result<[String; 2], Box<dyn Error>> {
         self.configure(ON)?;
         self.configure_users("")?;
-        self.site
-            .plan()?
-            .expect_output("a new cluster has no users");
+        self.site.plan()?.expect_output("a new cluster has no users");
         self.configure("")?;
         let plan = self.site.plan()?;
         plan.expect_output("etcd_rbac.demo will be created");
@@ -156,9 +149,7 @@ impl Scene {
         self.site.write("rbac.tf", "")?;
         let open = self.snapshot("open")?;
         self.configure(ON)?;
-        self.site
-            .plan()?
-            .expect_output("authentication is disabled in cluster demo");
+        self.site.plan()?.expect_output("authentication is disabled in cluster demo");
         self.configure("")?;
         self.configure_users("")?;
         let apply = self.site.apply()?;
@@ -173,15 +164,9 @@ impl Scene {
         self.expect(1, "--user app:wrong get /app/a", "authentication failed")?;
         self.expect(1, "--user app:app-password get /other", "permission denied")?;
         let stem = "/etc/etcd/ssl/etcd-demo-1-client";
-        self.expect(
-            1,
-            &format!("--cert {stem}.crt --key {stem}.key get /app/a"),
-            NO_USER,
-        )?;
+        self.expect(1, &format!("--cert {stem}.crt --key {stem}.key get /app/a"), NO_USER)?;
         self.configure_users("enabled = false")?;
-        self.site
-            .plan()?
-            .expect_output("authentication cannot be disabled");
+        self.site.plan()?.expect_output("authentication cannot be disabled");
         self.configure_users("")
     }
 
@@ -194,13 +179,8 @@ impl Scene {
         )?;
         self.converge(ON)?.expect_output("token.pem is missing");
         self.expect_one_key(&[1, 2, 3])?;
-        self.expect(
-            2,
-            "--user ops:ops-password auth disable",
-            "Authentication Disabled",
-        )?;
-        self.converge(ON)?
-            .expect_output("Cluster demo is unprotected");
+        self.expect(2, "--user ops:ops-password auth disable", "Authentication Disabled")?;
+        self.converge(ON)?.expect_output("Cluster demo is unprotected");
         self.expect_protected(&[3])
     }
 
@@ -234,13 +214,11 @@ mod soak {
             .converge_under_a_writer("", "Lose access: users with a password but no certificate")?;
         for number in 1..=3 {
             let script = format!(
-                "ls {TOKEN_KEYS}; curl -sS --tls-max 1.2 --cacert ca.crt https://127.0.0.1:2379/version"
+                "ls {TOKEN_KEYS}; curl -sS --tls-max 1.2 --cacert ca.crt \
+                 https://127.0.0.1:2379/version"
             );
             let output = scene.shell(number, &script)?;
-            assert!(
-                output.contains("No such file") && output.contains("alert"),
-                "{output}"
-            );
+            assert!(output.contains("No such file") && output.contains("alert"), "{output}");
         }
         scene.site.member(1).etcdctl(&["user", "list"])?;
         scene.site.down()

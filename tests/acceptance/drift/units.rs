@@ -15,7 +15,8 @@ fn add_drop_in(site: &Site, directory: &str, text: &str) -> Outcome {
     run(
         site,
         &format!(
-            "mkdir -p {directory}; printf '{text}' > {directory}/local.conf; systemctl daemon-reload"
+            "mkdir -p {directory}; printf '{text}' > {directory}/local.conf; systemctl \
+             daemon-reload"
         ),
     )
 }
@@ -32,11 +33,7 @@ fn expect_timer_without_next_run_is_drift(site: &Site) -> Outcome {
 }
 
 fn expect_setup_failure_names_the_drop_in(site: &Site) -> Outcome {
-    add_drop_in(
-        site,
-        MEMBER_DROP_IN,
-        "[Service]\\nReadWritePaths=/absent\\n",
-    )?;
+    add_drop_in(site, MEMBER_DROP_IN, "[Service]\\nReadWritePaths=/absent\\n")?;
     run(site, "systemctl stop etcd-demo-1")?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");

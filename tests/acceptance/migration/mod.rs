@@ -10,12 +10,7 @@ use scene::{MOVED, NEW_PORT, Scene};
 
 #[test]
 fn a_tls_cluster_is_joined_rolled_back_and_migrated() -> Outcome {
-    let scene = Scene::new(
-        "migrate",
-        vec![HostSpec::new(Release::Bookworm)],
-        "https",
-        1,
-    )?;
+    let scene = Scene::new("migrate", vec![HostSpec::new(Release::Bookworm)], "https", 1)?;
     scene.certify()?;
     scene.run_all_old("3.5.21")?;
     let join = scene.join();
@@ -39,9 +34,6 @@ fn a_tls_cluster_is_joined_rolled_back_and_migrated() -> Outcome {
     })?;
     scene.reach(Some(""), None)?;
     let health = format!("{}/health", scene.urls(scene.hosts(), NEW_PORT)[0]);
-    assert!(
-        scene.get(&health, "").is_err(),
-        "an old certificate is accepted"
-    );
+    assert!(scene.get(&health, "").is_err(), "an old certificate is accepted");
     scene.site.down()
 }

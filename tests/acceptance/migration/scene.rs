@@ -20,8 +20,9 @@ pub(crate) const NEW_PORT: u16 = 2479;
 
 pub(crate) const MOVED: &str = "clients_moved = true";
 
-const CREATE_CA: &str = "openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=old-ca -days 3650 \
-    -addext keyUsage=critical,keyCertSign,digitalSignature";
+const CREATE_CA: &str = "openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt \
+                         -subj /CN=old-ca -days 3650 -addext \
+                         keyUsage=critical,keyCertSign,digitalSignature";
 
 pub(crate) fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
     Ok(host.root_text(&["sh", "-ec", script])?)
@@ -84,16 +85,14 @@ impl Scene {
 
     /// Creates an RSA CA, and one certificate for each old member.
     pub(crate) fn certify(&self) -> Outcome {
-        shell(
-            &self.hosts()[0],
-            &format!("mkdir -p {PKI}; cd {PKI}; {CREATE_CA}"),
-        )?;
+        shell(&self.hosts()[0], &format!("mkdir -p {PKI}; cd {PKI}; {CREATE_CA}"))?;
         self.share_ca()?;
         for host in self.old_hosts() {
             let script = format!(
                 "cd {PKI}
-                 openssl req -x509 -CA ca.crt -CAkey ca.key -newkey rsa:2048 -nodes -keyout peer.key -out peer.crt \
-                   -subj /CN=old -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:{}
+                 openssl req -x509 -CA ca.crt -CAkey ca.key -newkey rsa:2048 -nodes -keyout \
+                 peer.key -out peer.crt -subj /CN=old -addext basicConstraints=CA:FALSE -addext \
+                 subjectAltName=IP:{}
                  chmod a+r peer.key",
                 host.address()
             );
@@ -129,20 +128,16 @@ impl Scene {
         options
     }
 
-    /// Runs an old member that is restarted whenever it exits, as a kubelet or a container engine does.
+    /// Runs an old member that is restarted whenever it exits, as a kubelet or a container engine
+    /// does.
     pub(super) fn run_old(host: &Host, version: &str, flags: &[String]) -> Outcome {
         let mut programs = Program::named("etcd")?.into_iter();
         let program = programs.find(|program| program.version == version);
         let binaries = program.ok_or("that etcd")?.ensure(&Home::open()?)?;
-        fs::copy(
-            binaries.join("etcd"),
-            path(host, "/usr/local/bin/old-server"),
-        )?;
-        let start = "systemd-run --unit=old --property=Restart=always --property=RestartSec=10 /usr/local/bin/old-server";
-        let argv: Vec<&str> = start
-            .split(' ')
-            .chain(flags.iter().map(String::as_str))
-            .collect();
+        fs::copy(binaries.join("etcd"), path(host, "/usr/local/bin/old-server"))?;
+        let start = "systemd-run --unit=old --property=Restart=always --property=RestartSec=10 \
+                     /usr/local/bin/old-server";
+        let argv: Vec<&str> = start.split(' ').chain(flags.iter().map(String::as_str)).collect();
         host.root_text(&argv)?;
         Ok(())
     }
@@ -151,9 +146,8 @@ impl Scene {
     pub(crate) fn run_all_old(&self, version: &str) -> Outcome {
         for host in self.old_hosts() {
             let options = self.options(host).into_iter();
-            let mut flags: Vec<String> = options
-                .map(|(name, value)| format!("--{name}={value}"))
-                .collect();
+            let mut flags: Vec<String> =
+                options.map(|(name, value)| format!("--{name}={value}")).collect();
             flags.push("--data-dir=/var/lib/old".to_owned());
             Self::run_old(host, version, &flags)?;
         }
@@ -170,19 +164,12 @@ impl Scene {
         Ok(())
     }
 
-    /// Sends a request with the certificate of an old client. A body makes it a POST to the gateway.
+    /// Sends a request with the certificate of an old client. A body makes it a POST to the
+    /// gateway.
     pub(super) fn get(&self, url: &str, body: &str) -> Result<Json, Box<dyn Error>> {
-        let post = if body.is_empty() {
-            String::new()
-        } else {
-            format!("--data '{body}'")
-        };
+        let post = if body.is_empty() { String::new() } else { format!("--data '{body}'") };
         let tls = format!("--cacert {PKI}/ca.crt --cert {PKI}/peer.crt --key {PKI}/peer.key");
-        let tls = if self.scheme == "https" {
-            tls.as_str()
-        } else {
-            ""
-        };
+        let tls = if self.scheme == "https" { tls.as_str() } else { "" };
         let curl = format!("curl --silent --show-error --fail --max-time 10 {tls} {post} {url}");
         Ok(serde_json::from_str(&shell(&self.hosts()[0], &curl)?)?)
     }
@@ -199,23 +186,13 @@ impl Scene {
             "--dial-timeout=20s",
             "--endpoints",
         ]);
-        command
-            .arg(&self.urls(self.hosts(), port)[0])
-            .args(words.split(' '));
+        command.arg(&self.urls(self.hosts(), port)[0]).args(words.split(' '));
         let run = Run::from(command.output()?);
-        if run.is_ok() {
-            Ok(run.text)
-        } else {
-            Err(run.text.into())
-        }
+        if run.is_ok() { Ok(run.text) } else { Err(run.text.into()) }
     }
 
     pub(super) fn enable_authentication(&self) -> Outcome {
-        for words in [
-            "user add root:secret",
-            "user grant-role root root",
-            "auth enable",
-        ] {
+        for words in ["user add root:secret", "user grant-role root root", "auth enable"] {
             self.etcdctl(2379, words)?;
         }
         Ok(())
@@ -238,25 +215,17 @@ impl Scene {
         let list = self.get(&format!("{url}/v3/cluster/member/list"), "{}")?;
         let members = list["members"].as_array().ok_or("a member list")?;
         let is_new = |member: &&Json| {
-            member["name"]
-                .as_str()
-                .is_some_and(|name| name.starts_with("etcd-demo-"))
+            member["name"].as_str().is_some_and(|name| name.starts_with("etcd-demo-"))
         };
         let found = members.iter().filter(is_new).count();
         assert_eq!((members.len() - found, found), (old, new), "{list}");
-        assert!(
-            members.iter().all(|member| member["isLearner"] != true),
-            "{list}"
-        );
+        assert!(members.iter().all(|member| member["isLearner"] != true), "{list}");
         Ok(())
     }
 
     /// The line that joins the old cluster.
     pub(crate) fn join(&self) -> String {
-        format!(
-            "join_endpoints = {}",
-            json!(self.urls(self.old_hosts(), 2379))
-        )
+        format!("join_endpoints = {}", json!(self.urls(self.old_hosts(), 2379)))
     }
 
     /// Writes a configuration with the CA, and with a cluster that has these lines.
@@ -274,11 +243,7 @@ impl Scene {
 }}
 "#,
             self.hosts()[0].address(),
-            if self.scheme == "https" {
-                import.as_str()
-            } else {
-                ""
-            }
+            if self.scheme == "https" { import.as_str() } else { "" }
         );
         let node =
             |(host, key): (&Host, u8)| format!("\"{key}\" = {{ host = \"{}\" }}", host.address());
@@ -299,13 +264,11 @@ impl Scene {
                 nodes.join(", ")
             )
         });
-        self.write(
-            "main.tf",
-            &(self.head() + &ca + &cluster.unwrap_or_default()),
-        )
+        self.write("main.tf", &(self.head() + &ca + &cluster.unwrap_or_default()))
     }
 
-    /// Applies these lines, or destroys the cluster. With `kill`, the provider is killed after every step.
+    /// Applies these lines, or destroys the cluster. With `kill`, the provider is killed after
+    /// every step.
     pub(super) fn reach(&self, lines: Option<&str>, kill: Option<Kill>) -> Outcome {
         self.configure(lines)?;
         let text = if let Some(kill) = kill {
@@ -326,31 +289,20 @@ impl Scene {
 
     fn journal(&self) -> String {
         let log = |host| {
-            shell(
-                host,
-                "journalctl -o cat -n 15 -u old -u etcd -u 'etcd-demo-*' | cut -c -400",
-            )
+            shell(host, "journalctl -o cat -n 15 -u old -u etcd -u 'etcd-demo-*' | cut -c -400")
         };
-        let logs: Vec<String> = self
-            .hosts()
-            .iter()
-            .map(|host| log(host).unwrap_or_default())
-            .collect();
+        let logs: Vec<String> =
+            self.hosts().iter().map(|host| log(host).unwrap_or_default()).collect();
         logs.join("\n\n")
     }
 
-    /// Runs `work` while a client with the old credentials writes through the old members and this port of the new ones.
+    /// Runs `work` while a client with the old credentials writes through the old members and this
+    /// port of the new ones.
     pub(crate) fn while_writing(&self, port: u16, work: impl FnOnce() -> Outcome) -> Outcome {
         let file = |name: &str| path(&self.hosts()[0], &format!("{PKI}/{name}"));
         let tls = (self.scheme == "https").then(|| ["ca.crt", "peer.crt", "peer.key"].map(file));
-        let urls = [
-            self.urls(self.old_hosts(), 2379),
-            self.urls(self.hosts(), port),
-        ];
-        let endpoint = |url| Endpoint {
-            url,
-            tls: tls.clone(),
-        };
+        let urls = [self.urls(self.old_hosts(), 2379), self.urls(self.hosts(), port)];
+        let endpoint = |url| Endpoint { url, tls: tls.clone() };
         let endpoints: Vec<Endpoint> = urls.concat().into_iter().map(endpoint).collect();
         while_writing_to(&endpoints, work)
     }

@@ -26,7 +26,8 @@ sed -n 's/^ *- \\(--.*\\)/\\1/p' /etc/kubernetes/manifests/kube-apiserver.yaml
 /// kubeadm takes the address of the default route, which the lab does not have.
 fn endpoint(host: &Host) -> String {
     format!(
-        "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint:\n  advertiseAddress: {}\n",
+        "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint:\n  \
+         advertiseAddress: {}\n",
         host.address()
     )
 }
@@ -38,9 +39,7 @@ pub(super) fn serve(host: &Host, flags: &[String]) -> Outcome {
     let start = ["systemd-run", "--collect", "--unit=kube-apiserver"];
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     host.root_text(&[&start[..], &["/usr/local/bin/kube-apiserver"], &flags].concat())?;
-    until("the API server is ready", || {
-        ask(host, "readyz", &[]).is_ok_and(|text| text == "ok")
-    })
+    until("the API server is ready", || ask(host, "readyz", &[]).is_ok_and(|text| text == "ok"))
 }
 
 /// Sends an administrator's request to the API server.
@@ -55,9 +54,7 @@ pub(super) fn ask(host: &Host, path: &str, more: &[&str]) -> Result<String, Box<
 fn kept(host: &Host) -> Result<Vec<String>, Box<dyn Error>> {
     let list: Json = serde_json::from_str(&ask(host, "api/v1/namespaces", &[])?)?;
     let items = list["items"].as_array().ok_or("a list")?;
-    let names = items
-        .iter()
-        .filter_map(|item| item["metadata"]["name"].as_str());
+    let names = items.iter().filter_map(|item| item["metadata"]["name"].as_str());
     let names = names.filter(|name| name.starts_with("by-"));
     Ok(names.map(str::to_owned).collect())
 }
@@ -158,9 +155,7 @@ fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
     site.init()?;
     site.apply()?.expect_ok();
 
-    let output = site
-        .command(&["output", "-json", "tenant_flags"])?
-        .output()?;
+    let output = site.command(&["output", "-json", "tenant_flags"])?.output()?;
     let flags: Json = serde_json::from_slice(&output.stdout)?;
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
     let configuration = code(GUIDE, "### With kubeadm", "yaml")?.concat();
@@ -170,28 +165,21 @@ fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
         keep(host, &format!("by-{name}"))?;
     }
     let etcdctl = hosts[0].root_text(&["readlink", "-f", "/opt/bin/etcdctl"])?;
-    let etcdctl = hosts[0]
-        .root_directory()
-        .join(etcdctl.trim().trim_start_matches('/'));
+    let etcdctl = hosts[0].root_directory().join(etcdctl.trim().trim_start_matches('/'));
     for (name, host, other) in tenants {
         assert_eq!(kept(host)?, [format!("by-{name}")]);
-        fs::copy(
-            &etcdctl,
-            host.root_directory().join("usr/local/bin/etcdctl"),
-        )?;
+        fs::copy(&etcdctl, host.root_directory().join("usr/local/bin/etcdctl"))?;
         let run = |words: String| {
             let script = format!(
-                "cd /etc/etcd-client/ssl; etcdctl --endpoints https://{}:2379 --cacert etcd-demo-ca.crt \
-                 --cert etcd-demo-client.crt --key etcd-demo-client.key {words} 2>&1 || true",
+                "cd /etc/etcd-client/ssl; etcdctl --endpoints https://{}:2379 --cacert \
+                 etcd-demo-ca.crt --cert etcd-demo-client.crt --key etcd-demo-client.key {words} \
+                 2>&1 || true",
                 hosts[0].address()
             );
             host.root_text(&["sh", "-c", &script])
         };
         let own = run(format!("get /{name}/ --prefix --keys-only"))?;
-        assert!(
-            own.contains(&format!("/{name}/namespaces/by-{name}")),
-            "{own}"
-        );
+        assert!(own.contains(&format!("/{name}/namespaces/by-{name}")), "{own}");
         for words in [
             format!("get /{other}/namespaces/by-{other}"),
             "get / --prefix".to_owned(),
@@ -201,14 +189,9 @@ fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
             assert!(answer.contains("permission denied"), "{answer}");
         }
         let log = host.root_text(&["journalctl", "--no-pager", "--unit=kube-apiserver"])?;
-        let denied: Vec<&str> = log
-            .lines()
-            .filter(|line| line.contains("permission denied"))
-            .collect();
-        assert!(
-            denied.is_empty(),
-            "the role lacks a permission: {denied:#?}"
-        );
+        let denied: Vec<&str> =
+            log.lines().filter(|line| line.contains("permission denied")).collect();
+        assert!(denied.is_empty(), "the role lacks a permission: {denied:#?}");
     }
     site.expect_no_change()?;
     site.down()

@@ -15,39 +15,30 @@ use crate::backups::{Age, GUIDE, TAKE, found};
 /// Writes until the quota is reached, which exceeds all buffers between etcd and the store.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value; cd /etc/etcd/ssl
 for key in $(seq 100); do
-  /opt/bin/etcdctl --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key < /root/value || exit 0
+  /opt/bin/etcdctl --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key \
+                    put $key < /root/value || exit 0
 done";
 
 fn schedule(age: &Age, lines: &str) -> String {
     format!(
-        "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n cluster = etcd_cluster.demo.cluster\n schedule = \
-         \"yearly\"\n recipients = [\"{}\"]\n {lines}\n}}\n",
+        "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n cluster = \
+         etcd_cluster.demo.cluster\n schedule = \"yearly\"\n recipients = [\"{}\"]\n {lines}\n}}\n",
         age.recipient
     )
 }
 
 fn requests(cloud: &Cloud, start: &str) -> usize {
-    cloud
-        .log()
-        .iter()
-        .filter(|line| line.starts_with(start))
-        .count()
+    cloud.log().iter().filter(|line| line.starts_with(start)).count()
 }
 
 /// Takes a backup, and runs a command on the host while the upload is stalled.
 fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box<dyn Error>> {
     let before = requests(cloud, "UploadPart");
     cloud.fail("UploadPart", Fault::Stall);
-    let take = [
-        &["sh", "-c", "echo $$ > /run/backup.pid; exec \"$@\"", "sh"],
-        &TAKE[..],
-    ]
-    .concat();
+    let take = [&["sh", "-c", "echo $$ > /run/backup.pid; exec \"$@\"", "sh"], &TAKE[..]].concat();
     thread::scope(|scope| {
         let backup = scope.spawn(|| host.root(&take));
-        let started = until("the upload has started", || {
-            requests(cloud, "UploadPart") > before
-        });
+        let started = until("the upload has started", || requests(cloud, "UploadPart") > before);
         let done = host.root_text(command);
         cloud.heal();
         started?;
@@ -58,25 +49,20 @@ fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box
 
 #[test]
 fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
-    let site = Site::prepared(
-        "unlucky",
-        vec![HostSpec::new(Release::Bookworm).disk(4 << 30)],
-    )?;
+    let site = Site::prepared("unlucky", vec![HostSpec::new(Release::Bookworm).disk(4 << 30)])?;
     let cloud = Cloud::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4));
     let (host, url) = (&site.hosts()[0], cloud.endpoint());
     for ping in ["success", "failure"] {
         cloud.put(ping, Vec::new());
     }
     let lines = format!(
-        "secrets_version = 1\n directory = \"/var/lib/etcd/backups\"\n retention {{\n node = \"1\"\n keep_last = 1\n }}\n s3 {{\n \
-         bucket = \"acme\"\n endpoint = \"{url}\"\n access_key_id = \"a\"\n secret_access_key = \"b\"\n }}\n ping {{\n \
-         success_url = \"{url}/ping/success\"\n failure_url = \"{url}/ping/failure\"\n }}"
+        "secrets_version = 1\n directory = \"/var/lib/etcd/backups\"\n retention {{\n node = \
+         \"1\"\n keep_last = 1\n }}\n s3 {{\n bucket = \"acme\"\n endpoint = \"{url}\"\n \
+         access_key_id = \"a\"\n secret_access_key = \"b\"\n }}\n ping {{\n success_url = \
+         \"{url}/ping/success\"\n failure_url = \"{url}/ping/failure\"\n }}"
     );
     let cluster = site.with("quota_backend_bytes = 67108864")?;
-    site.write(
-        "main.tf",
-        &(cluster + &schedule(&Age::new(site.directory())?, &lines)),
-    )?;
+    site.write("main.tf", &(cluster + &schedule(&Age::new(site.directory())?, &lines)))?;
     site.apply()?.expect_ok();
     // The number of backups, and of calls to both ping URLs.
     let counts = || {
@@ -116,11 +102,7 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
 
     // A cluster that refuses writes is still backed up.
     host.root_text(&["sh", "-c", FILL])?;
-    assert!(
-        site.member(1)
-            .etcdctl(&["alarm", "list"])?
-            .contains("NOSPACE")
-    );
+    assert!(site.member(1).etcdctl(&["alarm", "list"])?.contains("NOSPACE"));
     host.root_text(&TAKE)?;
     assert!(!cloud.objects().contains(&ours) && cloud.objects().contains(&theirs));
     assert_eq!(counts(), (4, 3, 0));
@@ -129,14 +111,8 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
     Run::from(disturbed(&cloud, host, &crash)?)
         .expect_output("the snapshot stream from member 1 was interrupted");
     assert_eq!((counts(), cloud.unfinished_uploads()), ((4, 3, 1), 0));
-    until("the member is back", || {
-        site.member(1).etcdctl(&["get", "none"]).is_ok()
-    })?;
-    let killed = disturbed(
-        &cloud,
-        host,
-        &["sh", "-c", "kill -KILL $(cat /run/backup.pid)"],
-    )?;
+    until("the member is back", || site.member(1).etcdctl(&["get", "none"]).is_ok())?;
+    let killed = disturbed(&cloud, host, &["sh", "-c", "kill -KILL $(cat /run/backup.pid)"])?;
     assert!(!killed.status.success());
     assert_eq!(counts(), (4, 3, 1));
     host.root_text(&TAKE)?;
@@ -154,12 +130,16 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     fs::write(&key, tls.signing_key.serialize_pem())?;
     let bucket = Bucket::absent_with_tls(gateway, [&certificate, &key])?;
     let lock = format!(
-        "put() {{ curl --fail-with-body --silent --insecure -X PUT --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 \"$@\"; }}
-         rule='<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
-         <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>'
+        "put() {{ curl --fail-with-body --silent --insecure -X PUT --user {}:{} --aws-sigv4 \
+         aws:amz:us-east-1:s3 \"$@\"; }}
+         rule='<ObjectLockConfiguration><ObjectLockEnabled>Enabled</\
+         ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></\
+         DefaultRetention></Rule></ObjectLockConfiguration>'
          put -H 'x-amz-bucket-object-lock-enabled: true' $0
-         put -H \"Content-MD5: $(printf %s $rule | openssl md5 -binary | base64)\" --data $rule $0?object-lock=",
-        bucket::KEY, bucket::SECRET
+         put -H \"Content-MD5: $(printf %s $rule | openssl md5 -binary | base64)\" --data $rule \
+         $0?object-lock=",
+        bucket::KEY,
+        bucket::SECRET
     );
     site.hosts()[0].root_text(&[
         "sh",
@@ -201,7 +181,8 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     let (host, age) = (&site.hosts()[0], Age::new(site.directory())?);
     let cluster = site.with("")?;
     let s3 = format!(
-        "s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n access_key_id = \"a\"\n secret_access_key = \"b\"\n }}",
+        "s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n access_key_id = \"a\"\n \
+         secret_access_key = \"b\"\n }}",
         cloud.endpoint()
     );
     let backups = schedule(&age, &format!("secrets_version = 1\n {s3}"));
@@ -230,7 +211,8 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     let restore = |from: &str, identity: &str| -> Outcome {
         site.write("main.tf", &cluster)?;
         let block = format!(
-            "restore {{\n from = \"{from}\"\n trigger = \"now\"\n identity = file(\"{identity}\")\n {s3}\n }}"
+            "restore {{\n from = \"{from}\"\n trigger = \"now\"\n identity = \
+             file(\"{identity}\")\n {s3}\n }}"
         );
         site.write("main.tf", &site.with(&block)?)
     };
@@ -245,7 +227,6 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     let saved = format!("\u{feff}{}", identity.replace('\n', "\r\n"));
     site.write("identity.txt", &saved)?;
     restore("latest", "identity.txt")?;
-    site.plan()?
-        .expect_output("Cluster demo will be restored from 20");
+    site.plan()?.expect_output("Cluster demo will be restored from 20");
     site.down()
 }

@@ -67,7 +67,8 @@ fn apply_with_faults(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
     Err("the apply does not converge".into())
 }
 
-/// Runs a range of the six kinds of change to completion with `apply`, which returns the number of interruptions.
+/// Runs a range of the six kinds of change to completion with `apply`, which returns the number of
+/// interruptions.
 fn run_changes(
     name: &str,
     kinds: std::ops::Range<usize>,
@@ -84,26 +85,19 @@ fn run_changes(
     let changes: [(&str, &dyn Fn() -> Outcome); 6] = [
         ("upgrade", &|| with("version = \"3.6.16\"")),
         ("downgrade", &|| with("version = \"3.5.35\"")),
-        ("other disks", &|| {
-            with("data_dir = \"/srv/data\"\n wal_dir = \"/srv/wal\"")
-        }),
+        ("other disks", &|| with("data_dir = \"/srv/data\"\n wal_dir = \"/srv/wal\"")),
         ("replace", &|| on(&site, &[1, 4, 3])),
         ("shrink", &|| on(&site, &[1])),
         ("grow", &|| on(&site, &[1, 2, 3])),
     ];
-    changes[..kinds.start]
-        .iter()
-        .try_for_each(|(_, configure)| configure())?;
+    changes[..kinds.start].iter().try_for_each(|(_, configure)| configure())?;
     site.apply()?.expect_ok();
     for (what, expected) in &changes[kinds] {
         expected()?;
         while_writing(&[1, 2, 3].map(|number| site.member(number)), || {
             let times = apply(&site)?;
             assert!(times > 0, "{what} was never interrupted");
-            Ok(writeln!(
-                std::io::stderr(),
-                "{name}: {what} was interrupted {times} times"
-            )?)
+            Ok(writeln!(std::io::stderr(), "{name}: {what} was interrupted {times} times")?)
         })?;
         site.expect_no_change()?;
     }
@@ -143,10 +137,7 @@ fn a_cluster_grows_and_shrinks_in_both_orders_of_keys() -> Outcome {
         let nodes = format!("= {{ for key in {keys:?} : key => local.nodes[key] }}\n");
         site.write("main.tf", &plain.replace("= local.nodes\n", &nodes))?;
         site.apply()?.expect_ok();
-        assert_eq!(
-            site.member(3).etcdctl(&["member", "list"])?.lines().count(),
-            keys.len()
-        );
+        assert_eq!(site.member(3).etcdctl(&["member", "list"])?.lines().count(), keys.len());
         site.expect_no_change()
     };
     apply(&[3])?;
@@ -164,18 +155,11 @@ fn quorum_recovery_adds_new_hosts_while_the_lost_ones_are_down() -> Outcome {
     site.member(1).etcdctl(&["put", "color", "green"])?;
     site.hosts()[1].kill()?;
     site.hosts()[2].kill()?;
-    let restore = code(
-        "docs/guides/when-hosts-die.md",
-        "## Quorum is lost",
-        "terraform",
-    )?;
+    let restore = code("docs/guides/when-hosts-die.md", "## Quorum is lost", "terraform")?;
     site.write("main.tf", &site.with(&restore.concat())?)?;
     on(&site, &[1, 4, 5])?;
     site.apply()?.expect_ok();
-    let joined = Member {
-        host: &site.hosts()[4],
-        ..site.member(3)
-    };
+    let joined = Member { host: &site.hosts()[4], ..site.member(3) };
     assert!(joined.etcdctl(&["get", "color"])?.ends_with("green"));
     site.expect_no_change()?;
     site.down()

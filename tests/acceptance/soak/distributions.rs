@@ -1,5 +1,5 @@
-//! What sets Ubuntu, RHEL and Flatcar apart, reproduced on Debian hosts. The firewall rules stay in each host's network
-//! namespace.
+//! What sets Ubuntu, RHEL and Flatcar apart, reproduced on Debian hosts. The firewall rules stay in
+//! each host's network namespace.
 
 use std::{error::Error, fs, process::Command};
 
@@ -10,7 +10,8 @@ use crate::ssh::{RECIPIENT, shell};
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// firewalld with the interface outside the default zone, and only the SSH algorithms that FIPS 140 approves.
+/// firewalld with the interface outside the default zone, and only the SSH algorithms that FIPS 140
+/// approves.
 const RHEL: &str = "
 firewall-cmd --permanent --zone=internal --add-interface=host0
 firewall-cmd --reload
@@ -19,7 +20,9 @@ cat > /etc/ssh/sshd_config.d/00-fips.conf <<END
 HostKey /etc/ssh/ssh_host_ecdsa_key
 Ciphers aes256-gcm@openssh.com,aes256-ctr,aes128-gcm@openssh.com,aes128-ctr
 MACs hmac-sha2-256-etm@openssh.com,hmac-sha2-512-etm@openssh.com,hmac-sha2-256,hmac-sha2-512
-KexAlgorithms ecdh-sha2-nistp256,ecdh-sha2-nistp384,diffie-hellman-group-exchange-sha256,diffie-hellman-group16-sha512
+KexAlgorithms \
+                    ecdh-sha2-nistp256,ecdh-sha2-nistp384,diffie-hellman-group-exchange-sha256,\
+                    diffie-hellman-group16-sha512
 HostKeyAlgorithms ecdsa-sha2-nistp256,rsa-sha2-256,rsa-sha2-512
 PubkeyAcceptedAlgorithms ecdsa-sha2-nistp256,rsa-sha2-256,rsa-sha2-512
 END
@@ -37,7 +40,8 @@ ufw allow 22/tcp
 ufw --force enable
 ";
 
-/// Plain iptables rules, and `/opt` as a symlink as on image-based distributions. `/usr` is read-only.
+/// Plain iptables rules, and `/opt` as a symlink as on image-based distributions. `/usr` is
+/// read-only.
 const IMMUTABLE: &str = "
 rmdir /opt; mkdir -p /var/opt; ln -s var/opt /opt
 iptables -A INPUT -i lo -j ACCEPT
@@ -51,9 +55,7 @@ const RUN_RENEWALS: &str =
 
 fn with_sudo(release: Release, packages: &[&str]) -> HostSpec {
     let access = Access::SudoWithPassword("ops".to_owned());
-    HostSpec::new(release)
-        .access(access)
-        .with_packages(packages)
+    HostSpec::new(release).access(access).with_packages(packages)
 }
 
 /// Replaces the lab's Ed25519 keys with ECDSA keys, and sets the sudo password.
@@ -73,12 +75,8 @@ fn log_in_with_ecdsa(site: &Site, fips: &Host) -> Outcome {
     site.write("known_hosts", &known)?;
     let mut variables = site.quickstart();
     variables["private_key_file"] = key.display().to_string().into();
-    variables["known_hosts_file"] = site
-        .directory()
-        .join("known_hosts")
-        .display()
-        .to_string()
-        .into();
+    variables["known_hosts_file"] =
+        site.directory().join("known_hosts").display().to_string().into();
     site.set(&variables)?;
     let password = fs::read_to_string(fips.sudo_password_file().ok_or("no sudo password")?)?;
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
@@ -90,9 +88,7 @@ fn log_in_with_ecdsa(site: &Site, fips: &Host) -> Outcome {
 fn follow_hint(run: &Run, host: &Host, firewall: &str) -> Outcome {
     let text = run.text.split_whitespace().collect::<Vec<_>>().join(" ");
     let lead = format!("On {}, {firewall} is active: run `", host.address());
-    let command = text
-        .split_once(&lead)
-        .and_then(|(_, rest)| rest.split_once('`'));
+    let command = text.split_once(&lead).and_then(|(_, rest)| rest.split_once('`'));
     let (command, _) = command.ok_or_else(|| format!("it does not say {lead:?}: {run}"))?;
     shell(host, command)
 }
@@ -107,10 +103,7 @@ fn three_distributions() -> Result<Site, Box<dyn Error>> {
     let specs = vec![
         with_sudo(Release::Bookworm, &["firewalld", "netbase", "nftables"]),
         with_sudo(Release::Trixie, &["rust-coreutils", "sudo-rs", "ufw"]),
-        HostSpec {
-            has_read_only_usr: true,
-            ..with_sudo(Release::Bookworm, &["iptables"])
-        },
+        HostSpec { has_read_only_usr: true, ..with_sudo(Release::Bookworm, &["iptables"]) },
     ];
     let site = Site::prepared("distributions", specs)?;
     for (host, script) in site.hosts().iter().zip([RHEL, UBUNTU, IMMUTABLE]) {
@@ -165,9 +158,7 @@ resource "etcd_backup_schedule" "demo" {{
     // The commands of firewalld and ufw are permanent.
     shell(rhel, "firewall-cmd --reload")?;
     ubuntu.reboot()?;
-    until("the member is back", || {
-        site.member(2).etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
+    until("the member is back", || site.member(2).etcdctl(&["endpoint", "health"]).is_ok())?;
     expect_quiet_plan(&site)?;
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     site.destroy()?.expect_ok();
@@ -176,9 +167,9 @@ resource "etcd_backup_schedule" "demo" {{
 
 #[test]
 fn a_plan_names_nftables_or_else_the_network_firewall() -> Outcome {
-    const DROP: &str = "add table inet site; \
-        add chain inet site incoming { type filter hook input priority 0; }; \
-        add rule inet site incoming iif != lo tcp dport 2380 drop";
+    const DROP: &str = "add table inet site; add chain inet site incoming { type filter hook \
+                        input priority 0; }; add rule inet site incoming iif != lo tcp dport 2380 \
+                        drop";
     let spec = HostSpec::new(Release::Bookworm).with_packages(&["nftables"]);
     let site = Site::prepared("nftables", vec![spec; 3])?;
     let [filtered, caller, behind] = site.hosts() else {
@@ -195,9 +186,6 @@ fn a_plan_names_nftables_or_else_the_network_firewall() -> Outcome {
     follow_hint(&plan, filtered, "nftables")?;
     shell(caller, &format!("ip rule del {rule}"))?;
     let plan = site.plan()?;
-    assert!(
-        plan.code == 2 && !plan.text.contains("will not reach each other"),
-        "{plan}"
-    );
+    assert!(plan.code == 2 && !plan.text.contains("will not reach each other"), "{plan}");
     site.down()
 }

@@ -26,10 +26,7 @@ fn fails_then_completes(
     }
     repair()?;
     let plan = site.plan()?;
-    assert!(
-        !plan.text.contains("tainted") && !plan.text.contains("replaced"),
-        "{plan}"
-    );
+    assert!(!plan.text.contains("tainted") && !plan.text.contains("replaced"), "{plan}");
     site.apply()?.expect_ok();
     assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
     site.expect_no_change()
@@ -43,40 +40,27 @@ fn an_archive_with_another_checksum_is_not_installed() -> Outcome {
     for folder in [release, "step-ca/v0.30.2", "step/v0.30.2"] {
         fs::create_dir_all(mirror.path().join(folder))?;
         for entry in fs::read_dir(site.archives().join(folder))?.flatten() {
-            fs::copy(
-                entry.path(),
-                mirror.path().join(folder).join(entry.file_name()),
-            )?;
+            fs::copy(entry.path(), mirror.path().join(folder).join(entry.file_name()))?;
         }
     }
-    let archive = mirror
-        .path()
-        .join(release)
-        .join("etcd-v3.5.35-linux-amd64.tar.gz");
+    let archive = mirror.path().join(release).join("etcd-v3.5.35-linux-amd64.tar.gz");
     let right = fs::read(&archive)?;
     fs::write(&archive, "something else")?;
     let mut variables = site.quickstart();
     variables["download_mirror"] = mirror.path().display().to_string().into();
     site.set(&variables)?;
     let failed = site.apply()?;
-    fails_then_completes(
-        &site,
-        &failed,
-        &["SHA-256 of", "download.sha256sums"],
-        || {
-            assert!(
-                site.hosts()[0].root_text(&["ls", "/opt/etcd"]).is_err(),
-                "nothing was installed"
-            );
-            Ok(fs::write(&archive, right)?)
-        },
-    )?;
+    fails_then_completes(&site, &failed, &["SHA-256 of", "download.sha256sums"], || {
+        assert!(site.hosts()[0].root_text(&["ls", "/opt/etcd"]).is_err(), "nothing was installed");
+        Ok(fs::write(&archive, right)?)
+    })?;
     site.down()
 }
 
 /// Occupies the peer port with another process.
 fn squat(host: &Host) -> Outcome {
-    let listen = "import socket,time\ns=socket.socket()\ns.bind(('0.0.0.0',2380))\ns.listen()\ntime.sleep(600)";
+    let listen = "import socket,time\ns=socket.socket()\ns.bind(('0.0.0.0',2380))\ns.listen()\n\
+                  time.sleep(600)";
     let with_python = host.root(&["which", "python3"])?.status.success();
     let command: &[&str] = if with_python {
         &["systemd-run", "--unit=squatter", "python3", "-c", listen]
@@ -94,8 +78,7 @@ fn squat(host: &Host) -> Outcome {
     };
     host.root_text(command)?;
     tests::cluster::until("the port is in use", || {
-        host.root_text(&["ss", "-Hltn", "sport = :2380"])
-            .is_ok_and(|text| !text.is_empty())
+        host.root_text(&["ss", "-Hltn", "sport = :2380"]).is_ok_and(|text| !text.is_empty())
     })
 }
 
@@ -108,12 +91,7 @@ fn a_port_that_is_taken_is_found_at_plan() -> Outcome {
     fails_then_completes(
         &site,
         &plan,
-        &[
-            "Port 2380 on",
-            "is already in use",
-            "squatter.service",
-            "Nothing was changed",
-        ],
+        &["Port 2380 on", "is already in use", "squatter.service", "Nothing was changed"],
         || {
             host.root_text(&["systemctl", "stop", "squatter"])?;
             Ok(())
@@ -134,10 +112,7 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
     fails_then_completes(
         &site,
         &plan,
-        &[
-            "Not enough free space in /var/lib/etcd on",
-            &host.address().to_string(),
-        ],
+        &["Not enough free space in /var/lib/etcd on", &host.address().to_string()],
         || Ok(host.free_disk()?),
     )?;
     site.down()
@@ -150,9 +125,8 @@ fn between_plan_and_apply(
     messages: &[&str],
     repair: impl FnOnce(&Host) -> Outcome,
 ) -> Outcome {
-    let spec = HostSpec::new(Release::Bookworm)
-        .disk(1 << 30)
-        .access(Access::Sudo("ops".to_owned()));
+    let spec =
+        HostSpec::new(Release::Bookworm).disk(1 << 30).access(Access::Sudo("ops".to_owned()));
     let site = Site::prepared(name, vec![spec])?;
     let host = &site.hosts()[0];
     site.run(&["plan", "-out=saved", "-no-color"])?.expect_ok();
@@ -168,10 +142,7 @@ fn a_disk_that_fills_after_the_plan_is_reported() -> Outcome {
     between_plan_and_apply(
         "late-disk",
         |host| Ok(host.fill_disk(64 << 10)?),
-        &[
-            "Not enough free space in /var/lib/etcd on",
-            "Free some space or",
-        ],
+        &["Not enough free space in /var/lib/etcd on", "Free some space or"],
         |host| Ok(host.free_disk()?),
     )
 }
@@ -211,10 +182,7 @@ fn apply_waits_for_a_temporarily_unreachable_host() -> Outcome {
     let log = site.directory().join("provider.log");
     let mut child = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
     let end = Instant::now() + Duration::from_mins(2);
-    while !fs::read_to_string(&log)
-        .unwrap_or_default()
-        .contains("prepare the host of node 3")
-    {
+    while !fs::read_to_string(&log).unwrap_or_default().contains("prepare the host of node 3") {
         assert!(
             Instant::now() < end && child.try_wait()?.is_none(),
             "the creation has not started"
@@ -246,11 +214,7 @@ fn unmanaged_data_is_never_taken_over() -> Outcome {
     fails_then_completes(
         &site,
         &plan,
-        &[
-            "is not managed by this provider",
-            data,
-            "Nothing was changed",
-        ],
+        &["is not managed by this provider", data, "Nothing was changed"],
         || {
             site.hosts()[1].root_text(&["rm", "-r", "/var/lib/etcd"])?;
             Ok(())

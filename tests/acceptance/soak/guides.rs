@@ -1,5 +1,6 @@
 //! One user follows the README and the guides in sequence. A second user repeats that on the same
-//! hosts. Each starts with the zip of a release and an SSH key in an otherwise empty home directory.
+//! hosts. Each starts with the zip of a release and an SSH key in an otherwise empty home
+//! directory.
 
 use std::{error::Error, fs};
 
@@ -53,8 +54,7 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     // The guide to upgrades needs an older version to start from.
     let older = "  version = \"3.5.35\"";
     let cluster = get_started(user, |text| {
-        text.replace("k8s", "demo")
-            .replace("  version = \"3.7.3\"", older)
+        text.replace("k8s", "demo").replace("  version = \"3.7.3\"", older)
     })?;
     let first = site.member(1);
     first.etcdctl(&["put", "color", "green"])?;
@@ -72,26 +72,16 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
 
     let (dead, spare) = (&site.hosts()[1], site.hosts()[3].address().to_string());
     dead.kill()?;
-    until("there is a leader", || {
-        first.etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
-    user.follow(&format!("ssh-keyscan {spare} >> ~/.ssh/known_hosts"))?
-        .expect_ok();
+    until("there is a leader", || first.etcdctl(&["endpoint", "health"]).is_ok())?;
+    user.follow(&format!("ssh-keyscan {spare} >> ~/.ssh/known_hosts"))?.expect_ok();
     let cluster = cluster.replace(&dead.address().to_string(), &spare);
     let replaced = apply(&cluster)?;
     assert!(first.etcdctl(&["get", "color"])?.ends_with("green"));
 
     dead.boot()?;
-    let hints = replaced
-        .text
-        .lines()
-        .filter(|line| line.contains("etcd-node leave"));
+    let hints = replaced.text.lines().filter(|line| line.contains("etcd-node leave"));
     let hints: Vec<&str> = hints.collect();
-    assert_eq!(
-        hints.len(),
-        2,
-        "for the member and the schedule: {replaced}"
-    );
+    assert_eq!(hints.len(), 2, "for the member and the schedule: {replaced}");
     dead.root_text(&["sh", "-ec", &hints.join("\n")])?;
 
     apply(&cluster.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;

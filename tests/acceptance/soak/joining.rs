@@ -5,7 +5,8 @@ use std::{fs, os::unix::fs::symlink};
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site};
 
-/// A CA, a cluster on the first host and a client certificate, with the node keys of the CA and of the certificate.
+/// A CA, a cluster on the first host and a client certificate, with the node keys of the CA and of
+/// the certificate.
 fn configuration(site: &Site, ca: &[usize], client: &[usize]) -> String {
     let nodes = |numbers: &[usize]| {
         let node = |number: &usize| {
@@ -74,10 +75,7 @@ fn a_missing_archive_or_an_unsuitable_new_host_fails_at_plan() -> Outcome {
         "{without_ca}\n{standby}\n{client}"
     );
     without_ca.expect_output("step-ca_linux_");
-    standby.expect_output(&format!(
-        "/etc/step-ca on {} is not empty",
-        second.address()
-    ));
+    standby.expect_output(&format!("/etc/step-ca on {} is not empty", second.address()));
     client.expect_output(&format!("User app does not exist on {}", second.address()));
     site.down()
 }

@@ -7,18 +7,9 @@ use crate::backups::{BY_HAND, log_in};
 
 #[test]
 fn stock_tools_decrypt_a_backup_protected_by_a_kms_key() -> Outcome {
-    let packages = [
-        "age",
-        "awscli",
-        "jq",
-        "python3-flask-cors",
-        "python3-moto",
-        "zstd",
-    ];
-    let mut site = Site::prepared(
-        "kms",
-        vec![HostSpec::new(Release::Trixie).with_packages(&packages)],
-    )?;
+    let packages = ["age", "awscli", "jq", "python3-flask-cors", "python3-moto", "zstd"];
+    let mut site =
+        Site::prepared("kms", vec![HostSpec::new(Release::Trixie).with_packages(&packages)])?;
     let host = site.hosts()[0].clone();
     let url = format!("http://{}:5000", host.address());
     log_in(&mut site);
@@ -28,7 +19,8 @@ fn stock_tools_decrypt_a_backup_protected_by_a_kms_key() -> Outcome {
     ]);
     let shell = |commands: &str| {
         let script = format!(
-            "export AWS_ENDPOINT_URL={url} AWS_DEFAULT_REGION=eu-central-1 AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b
+            "export AWS_ENDPOINT_URL={url} AWS_DEFAULT_REGION=eu-central-1 AWS_ACCESS_KEY_ID=a \
+             AWS_SECRET_ACCESS_KEY=b
              PATH=$PATH:/opt/bin; cd /root\n{commands}"
         );
         host.root_text(&["sh", "-ec", &script])
@@ -69,17 +61,15 @@ resource "etcd_backup_schedule" "demo" {{
     assert!(arn.contains(":eu-central-1:"), "{arn}");
 
     shell(&format!(
-        "aws kms delete-alias --alias-name alias/etcd-backup; aws kms schedule-key-deletion --key-id $(basename {arn}) \
-         --pending-window-in-days 7"
+        "aws kms delete-alias --alias-name alias/etcd-backup; aws kms schedule-key-deletion \
+         --key-id $(basename {arn}) --pending-window-in-days 7"
     ))?;
     let plan = site.plan()?;
     plan.expect_output("the key is pending deletion");
     plan.expect_output("alias/etcd-backup does not point to this key");
     site.apply()?.expect_ok();
-    site.run(&["state", "rm", "etcd_backup_key.main"])?
-        .expect_ok();
-    site.run(&["import", "-no-color", "etcd_backup_key.main", "etcd-backup"])?
-        .expect_ok();
+    site.run(&["state", "rm", "etcd_backup_key.main"])?.expect_ok();
+    site.run(&["import", "-no-color", "etcd_backup_key.main", "etcd-backup"])?.expect_ok();
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 

@@ -49,9 +49,7 @@ fn the_example_is_valid_with_the_proxmox_provider() -> Outcome {
     }
     workdir.init()?;
     workdir.run(&["validate", "-no-color"])?.expect_ok();
-    workdir
-        .run(&["fmt", "-check", "-diff", "-no-color"])?
-        .expect_ok();
+    workdir.run(&["fmt", "-check", "-diff", "-no-color"])?.expect_ok();
     Ok(())
 }
 
@@ -72,10 +70,7 @@ fn creates_vms_and_a_cluster_with_backups_in_one_apply() -> Outcome {
         "recipient": RECIPIENT,
     }))?;
     for host in hosts {
-        shell(
-            host,
-            "systemctl stop ssh; rm /etc/ssh/ssh_host_* /root/.ssh/authorized_keys",
-        )?;
+        shell(host, "systemctl stop ssh; rm /etc/ssh/ssh_host_* /root/.ssh/authorized_keys")?;
     }
     let log = site.directory().join("apply.log");
     let mut apply = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
@@ -89,14 +84,8 @@ fn creates_vms_and_a_cluster_with_backups_in_one_apply() -> Outcome {
             fs::create_dir_all(&seed)?;
             fs::copy(user_data, seed.join("user-data"))?;
             fs::write(seed.join("meta-data"), format!("instance-id: vm-{key}\n"))?;
-            fs::write(
-                root.join("etc/cloud/cloud.cfg.d/98-image.cfg"),
-                IMAGE_CONFIG,
-            )?;
-            shell(
-                host,
-                "rm /etc/cloud/cloud-init.disabled; systemctl --no-block reboot",
-            )?;
+            fs::write(root.join("etc/cloud/cloud.cfg.d/98-image.cfg"), IMAGE_CONFIG)?;
+            shell(host, "rm /etc/cloud/cloud-init.disabled; systemctl --no-block reboot")?;
         }
         until_waiting(&log, "cloud-init is still running")
     })();

@@ -18,7 +18,8 @@ use crate::{
 const ISSUER: &str = "issuer              = etcd_step_ca.main.issuer\n";
 const APP: &str = "/etc/etcd-client/ssl/etcd-demo";
 
-/// etcdctl on the third host, with all endpoints. Each request makes new connections, so each checks certificates.
+/// etcdctl on the third host, with all endpoints. Each request makes new connections, so each
+/// checks certificates.
 struct Client<'a> {
     site: &'a Site,
     roots: &'a str,
@@ -28,13 +29,11 @@ struct Client<'a> {
 impl Client<'_> {
     fn ask(&self, words: &str) -> Result<String, Box<dyn Error>> {
         let Self { site, roots, stem } = self;
-        let urls: Vec<String> = site
-            .hosts()
-            .iter()
-            .map(|host| format!("https://{}:2379", host.address()))
-            .collect();
+        let urls: Vec<String> =
+            site.hosts().iter().map(|host| format!("https://{}:2379", host.address())).collect();
         let command = format!(
-            "/opt/bin/etcdctl --endpoints {} --cacert {roots} --cert {stem}.crt --key {stem}.key --command-timeout 20s {words}",
+            "/opt/bin/etcdctl --endpoints {} --cacert {roots} --cert {stem}.crt --key {stem}.key \
+             --command-timeout 20s {words}",
             urls.join(",")
         );
         Ok(site.hosts()[2].root_text(&["sh", "-c", &command])?)
@@ -66,10 +65,7 @@ impl Client<'_> {
         assert!(kills > 3 && written > 0 && kept.split_whitespace().count() >= written);
         // A rejected client waits until its timeout. These requests were in flight on a member that
         // stopped.
-        assert!(
-            failed.iter().all(|why| why.contains("code = Unavailable")),
-            "{failed:?}"
-        );
+        assert!(failed.iter().all(|why| why.contains("code = Unavailable")), "{failed:?}");
         self.site.expect_no_change()?;
         Ok(failed)
     }
@@ -78,16 +74,10 @@ impl Client<'_> {
 /// Creates the next CA, and returns the configuration for each further step of the guide.
 fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
     let steps = code(GUIDE, "## Rotate the CA", "terraform")?;
-    site.write(
-        "next.tf",
-        &steps[0].replace("10.0.1.11", &site.hosts()[1].address().to_string()),
-    )?;
+    site.write("next.tf", &steps[0].replace("10.0.1.11", &site.hosts()[1].address().to_string()))?;
     site.apply()?.expect_ok();
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    Ok(steps[1..]
-        .iter()
-        .map(|lines| text.replace(ISSUER, lines))
-        .collect())
+    Ok(steps[1..].iter().map(|lines| text.replace(ISSUER, lines)).collect())
 }
 
 /// Simulates a service that reads its roots only on reload.
@@ -110,38 +100,23 @@ fn three_applies_refuse_no_client() -> Outcome {
     let site = Site::running("both-cas")?;
     let third = &site.hosts()[2];
     third.root_text(&["sh", "-ec", SERVICE])?;
-    let app = code(
-        "docs/guides/clients.md",
-        "## Connect an application",
-        "terraform",
-    )?
-    .concat()
-    .replace("10.0.2.10", &third.address().to_string());
-    site.write(
-        "app.tf",
-        &app.replace("\n}", "\nreload_unit = \"app.service\"\n}"),
-    )?;
+    let app = code("docs/guides/clients.md", "## Connect an application", "terraform")?
+        .concat()
+        .replace("10.0.2.10", &third.address().to_string());
+    site.write("app.tf", &app.replace("\n}", "\nreload_unit = \"app.service\"\n}"))?;
     let steps = prepare(&site)?;
     let keep = format!(
         "systemctl reload app; cp {APP}-client.crt /run/old.crt; cp {APP}-client.key /run/old.key"
     );
     third.root_text(&["sh", "-ec", &keep])?;
-    let client = Client {
-        site: &site,
-        roots: "/run/roots",
-        stem: &format!("{APP}-client"),
-    };
-    let old = Client {
-        stem: "/run/old",
-        ..client
-    };
+    let client = Client { site: &site, roots: "/run/roots", stem: &format!("{APP}-client") };
+    let old = Client { stem: "/run/old", ..client };
     let roots = || third.root_text(&["grep", "-c", "BEGIN", "/run/roots"]);
     let process = || third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"]);
     let trusted = || third.root_text(&["sh", "-ec", TRUSTED_FILE]);
 
     site.write("main.tf", &steps[1])?;
-    site.plan()?
-        .expect_output("trusted_roots and the CA cannot change in one apply");
+    site.plan()?.expect_output("trusted_roots and the CA cannot change in one apply");
     site.write("main.tf", &steps[0])?;
     client.work_through_kills()?;
     assert_eq!(roots()?, "2");
@@ -175,11 +150,8 @@ fn one_apply_is_resumed_after_each_step() -> Outcome {
         |host: usize| site.hosts()[host].root_text(&["cat", "/etc/step-ca/certs/root_ca.crt"]);
     let both = format!("echo '{}\n{}' > /run/roots", root(0)?, root(1)?);
     site.hosts()[2].root_text(&["sh", "-ec", &both])?;
-    let client = Client {
-        site: &site,
-        roots: "/run/roots",
-        stem: "/etc/etcd/ssl/etcd-demo-3-client",
-    };
+    let client =
+        Client { site: &site, roots: "/run/roots", stem: "/etc/etcd/ssl/etcd-demo-3-client" };
     client.work_through_kills()?;
     site.down()
 }
@@ -192,19 +164,10 @@ fn a_ca_can_be_destroyed_after_a_rotation_to_it_is_rolled_back() -> Outcome {
     let (log, mut known) = (site.directory().join("provider.log"), BTreeSet::new());
     let is_registered = ["grep", "demo", "/etc/step-ca/consumers.json"];
     while site.hosts()[1].root_text(&is_registered).is_err() {
-        assert!(apply_and_kill(
-            &site,
-            &log,
-            Kill::Calls,
-            &mut known,
-            &mut || Ok(())
-        )?);
+        assert!(apply_and_kill(&site, &log, Kill::Calls, &mut known, &mut || Ok(()))?);
     }
     let next = fs::read_to_string(site.directory().join("next.tf"))?;
-    site.write(
-        "next.tf",
-        &next.replace("\n}", "\ndeletion_protection = false\n}"),
-    )?;
+    site.write("next.tf", &next.replace("\n}", "\ndeletion_protection = false\n}"))?;
     site.write("main.tf", &before)?;
     site.apply()?.expect_ok();
     site.write("next.tf", "")?;

@@ -1,4 +1,5 @@
-//! Everything that the provider does to a cluster also works while its members ignore client certificates.
+//! Everything that the provider does to a cluster also works while its members ignore client
+//! certificates.
 
 use lab::{Family, HostSpec, Release, bucket::Bucket};
 use serde_json::json;
@@ -34,10 +35,7 @@ fn use_hosts(scene: &Scene, numbers: &[usize]) -> Outcome {
 
 #[test]
 fn members_are_replaced_upgraded_and_recovered() -> Outcome {
-    let site = Site::prepared(
-        "password-members",
-        vec![HostSpec::new(Release::Bookworm); 4],
-    )?;
+    let site = Site::prepared("password-members", vec![HostSpec::new(Release::Bookworm); 4])?;
     let scene = switched_on(site, 3, "")?;
     let lines = format!("{ON}\nuser = \"etcd-other\"\nversion = \"3.6.16\"");
     scene.converge_under_a_writer(&format!("{ON}\nuser = \"etcd-other\""), "etcd-other")?;
@@ -47,11 +45,7 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
     scene.converge(&lines)?;
     scene.expect_one_key(&[1, 2, 4])?;
     scene.expect_protected(&[1, 4])?;
-    assert!(
-        scene
-            .shell(3, &format!("ls {TOKEN_KEYS}"))?
-            .contains("No such file")
-    );
+    assert!(scene.shell(3, &format!("ls {TOKEN_KEYS}"))?.contains("No such file"));
 
     // A login needs quorum.
     for (number, key) in [(2, 2), (4, 3)] {
@@ -60,13 +54,8 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
             &format!("systemctl stop etcd-demo-{key}; rm -r /var/lib/etcd/etcd-demo-{key}/member"),
         )?;
     }
-    scene
-        .site
-        .plan()?
-        .expect_output("Cluster demo has lost quorum");
-    scene.converge(&format!(
-        "{lines}\nrestore {{\n from = \"member:1\"\n trigger = \"1\"\n}}"
-    ))?;
+    scene.site.plan()?.expect_output("Cluster demo has lost quorum");
+    scene.converge(&format!("{lines}\nrestore {{\n from = \"member:1\"\n trigger = \"1\"\n}}"))?;
     scene.expect(4, &format!("{OPERATOR} get /app/a"), "/app/a")?;
     scene.expect_protected(&[2])?;
     scene.site.down()
@@ -74,10 +63,7 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
 
 #[test]
 fn backups_timers_and_a_new_cluster_from_a_backup_need_no_password() -> Outcome {
-    let mut site = Site::prepared(
-        "password-backups",
-        vec![HostSpec::new(Release::Bookworm); 3],
-    )?;
+    let mut site = Site::prepared("password-backups", vec![HostSpec::new(Release::Bookworm); 3])?;
     log_in(&mut site);
     let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
     let version = "version = \"3.7.3\"";

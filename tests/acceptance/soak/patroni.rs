@@ -9,12 +9,10 @@ use tests::{Outcome, Site, cluster::until, page::code};
 const GUIDE: &str = "docs/guides/clients.md";
 pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
 
-/// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second database host.
+/// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second
+/// database host.
 fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
-    let members = site
-        .hosts()
-        .iter()
-        .zip(["10.0.1.11", "10.0.1.12", "10.0.1.13"]);
+    let members = site.hosts().iter().zip(["10.0.1.11", "10.0.1.12", "10.0.1.13"]);
     let hosts = members.chain(databases.iter().zip(["10.0.1.21", "10.0.1.22"]));
     hosts.fold(text.to_owned(), |text, (host, address)| {
         text.replace(address, &host.address().to_string())
@@ -35,16 +33,12 @@ fn journal(host: &Host) -> String {
     log.unwrap_or_default()
 }
 
-/// The leader key with its lease and creation revision, and the start time of the primary. A demotion changes them.
+/// The leader key with its lease and creation revision, and the start time of the primary. A
+/// demotion changes them.
 fn leadership(site: &Site, primary: &Host) -> Result<(Json, String), Box<dyn Error>> {
-    let response = site
-        .member(3)
-        .etcdctl(&["get", "/service/main/leader", "-w", "json"])?;
+    let response = site.member(3).etcdctl(&["get", "/service/main/leader", "-w", "json"])?;
     let response: Json = serde_json::from_str(&response)?;
-    let started = sql(
-        primary,
-        "select pg_postmaster_start_time(), pg_is_in_recovery()",
-    )?;
+    let started = sql(primary, "select pg_postmaster_start_time(), pg_is_in_recovery()")?;
     let key = ["value", "lease", "create_revision"].map(|name| response["kvs"][0][name].clone());
     Ok((Json::from(key.to_vec()), started))
 }
@@ -93,7 +87,8 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let apply = |renewal: u8, restart: u8, version: &str| -> Outcome {
         let trigger = format!("renew_trigger = \"{renewal}\"");
         let lines = format!(
-            "http_gateway = true\n{trigger}\nrestart_trigger = \"{restart}\"\nversion = \"{version}\""
+            "http_gateway = true\n{trigger}\nrestart_trigger = \"{restart}\"\nversion = \
+             \"{version}\""
         );
         site.write("main.tf", &main.replace("http_gateway = true", &lines))?;
         let nodes = format!("{trigger}\nnodes = ");
@@ -109,11 +104,9 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let issued = || primary.root_text(&["cat", "/etc/etcd-client/ssl/etcd-demo-client.crt"]);
     let first = issued()?;
     // The restart makes Patroni connect with its renewed certificate.
-    for (change, restart, version) in [
-        ("renewal", 1, "3.5.35"),
-        ("restart", 2, "3.5.35"),
-        ("upgrade", 2, "3.6.16"),
-    ] {
+    for (change, restart, version) in
+        [("renewal", 1, "3.5.35"), ("restart", 2, "3.5.35"), ("upgrade", 2, "3.6.16")]
+    {
         apply(2, restart, version)?;
         expect_progress(&site, primary, replica, change)?;
         let now = leadership(&site, primary)?;

@@ -20,45 +20,23 @@ use crate::{
 fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let scene = Scene::new("pitr-kubernetes", 3, "")?;
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-    let output = code(
-        api_servers::GUIDE,
-        "### On the hosts of members",
-        "terraform",
-    )?
-    .concat();
+    let output = code(api_servers::GUIDE, "### On the hosts of members", "terraform")?.concat();
     site.write("output.tf", &output.replace("k8s", "demo"))?;
     site.write("schedule.tf", &scene.schedule("1m", "")?)?;
     site.apply()?.expect_ok();
-    let flags = site
-        .command(&["output", "-json", "apiserver_flags"])?
-        .output()?;
+    let flags = site.command(&["output", "-json", "apiserver_flags"])?.output()?;
     let flags: Json = serde_json::from_slice(&flags.stdout)?;
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
-    let manifest = prepare(
-        host,
-        &programs,
-        &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat(),
-    )?;
-    serve(
-        host,
-        &with_output(&manifest, flags[host.address().to_string()].as_array())?,
-    )?;
+    let manifest =
+        prepare(host, &programs, &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat())?;
+    serve(host, &with_output(&manifest, flags[host.address().to_string()].as_array())?)?;
 
-    let (namespace, prices) = (
-        "api/v1/namespaces/shop",
-        "api/v1/namespaces/shop/configmaps/prices",
-    );
-    ask(
-        host,
-        "api/v1/namespaces",
-        &["--json", r#"{"metadata": {"name": "shop"}}"#],
-    )?;
+    let (namespace, prices) =
+        ("api/v1/namespaces/shop", "api/v1/namespaces/shop/configmaps/prices");
+    ask(host, "api/v1/namespaces", &["--json", r#"{"metadata": {"name": "shop"}}"#])?;
     let body = r#"{"metadata": {"name": "prices"}, "data": {"tea": "3"}}"#;
-    let original: Json = serde_json::from_str(&ask(
-        host,
-        "api/v1/namespaces/shop/configmaps",
-        &["--json", body],
-    )?)?;
+    let original: Json =
+        serde_json::from_str(&ask(host, "api/v1/namespaces/shop/configmaps", &["--json", body])?)?;
     let before = scene.point(1)?;
 
     // What kubectl and the namespace controller do.
@@ -66,38 +44,27 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
         ask(host, path, &["--request", "DELETE"])?;
     }
     let finalized = r#"{"metadata": {"name": "shop"}, "spec": {"finalizers": []}}"#;
-    ask(
-        host,
-        &format!("{namespace}/finalize"),
-        &["--request", "PUT", "--json", finalized],
-    )?;
-    until("the namespace is deleted", || {
-        ask(host, namespace, &[]).is_err()
-    })?;
+    ask(host, &format!("{namespace}/finalize"), &["--request", "PUT", "--json", finalized])?;
+    until("the namespace is deleted", || ask(host, namespace, &[]).is_err())?;
     scene.point(2)?;
 
     // The guide's search shows the creation, the update and the deletion.
     for delta in found(&scene.bucket.path("etcd/demo.deltas"), ".delta.age") {
-        fs::copy(
-            &delta,
-            site.directory().join(delta.file_name().ok_or("a name")?),
-        )?;
+        fs::copy(&delta, site.directory().join(delta.file_name().ok_or("a name")?))?;
     }
     let search = code(GUIDE, "## Restore to a revision", "shell")?.concat();
     let path = format!("{}:/usr/bin:/bin", scene.age.programs.display());
     let mut shell = Command::new("/bin/sh");
-    let lines = shell
-        .args(["-ec", &search])
-        .current_dir(site.directory())
-        .env("PATH", path)
-        .output()?;
+    let lines =
+        shell.args(["-ec", &search]).current_dir(site.directory()).env("PATH", path).output()?;
     let lines = String::from_utf8(lines.stdout)?;
     assert!(
         lines.contains(r#"{"put":{"revision":"#) && lines.contains(r#"{"delete":{"revision":"#),
         "{lines}"
     );
 
-    // The API server keeps running. The list comes from its watch cache, which must notice the restore.
+    // The API server keeps running. The list comes from its watch cache, which must notice the
+    // restore.
     scene.restore("namespace", &format!("to_time = \"{}\"", before.time))?;
     site.apply()?.expect_ok();
     until("the namespace is back", || {
@@ -106,10 +73,7 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     })?;
     let restored: Json = serde_json::from_str(&ask(host, namespace, &[])?)?;
     assert_eq!(restored["status"]["phase"], "Active");
-    assert_eq!(
-        serde_json::from_str::<Json>(&ask(host, prices, &[])?)?,
-        original
-    );
+    assert_eq!(serde_json::from_str::<Json>(&ask(host, prices, &[])?)?, original);
     ask(host, prices, &["--request", "DELETE"])?;
     scene.site.down()
 }
@@ -126,10 +90,7 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
     let kms = Cloud::start_at(network.gateway(lab::Family::V4));
     let endpoint = format!("kms_endpoint = \"{}\"", kms.endpoint());
     let recipients = format!("recipients = [\"{}\"]", scene.age.recipient);
-    let schedule = scene.schedule(
-        "1m",
-        "rehearsal {\n node = \"3\"\n schedule = \"yearly\"\n}",
-    )?;
+    let schedule = scene.schedule("1m", "rehearsal {\n node = \"3\"\n schedule = \"yearly\"\n}")?;
     let lines = schedule.lines().map(|line| {
         let is_key = line.split_whitespace().eq(recipients.split(' '));
         if is_key {
@@ -145,16 +106,11 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
     second.etcdctl(&["put", "color", "green"])?;
     scene.point(1)?;
     let rehearsed = third.root_text(&["/opt/etcd-node/current/etcd-node", "rehearse", "demo"])?;
-    assert!(
-        rehearsed.contains("the deltas were replayed to revision 2"),
-        "{rehearsed}"
-    );
+    assert!(rehearsed.contains("the deltas were replayed to revision 2"), "{rehearsed}");
 
     // The first host dies. The timer of the second takes over, and the third finds its delta.
     site.hosts()[0].kill()?;
-    until("the others have a leader", || {
-        second.etcdctl(&["get", "color"]).is_ok()
-    })?;
+    until("the others have a leader", || second.etcdctl(&["get", "color"]).is_ok())?;
     second.etcdctl(&["put", "color", "red"])?;
     second.etcdctl(&["put", "color", "blue"])?;
     until("the third host exports the new recovery point", || {
@@ -167,13 +123,7 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
     for host in &site.hosts()[1..3] {
         host.kill()?;
     }
-    site.run(&[
-        "state",
-        "rm",
-        "etcd_backup_schedule.demo",
-        "etcd_cluster.demo",
-    ])?
-    .expect_ok();
+    site.run(&["state", "rm", "etcd_backup_schedule.demo", "etcd_cluster.demo"])?.expect_ok();
     site.write("schedule.tf", "")?;
     on(site, &[4])?;
     scene.restore(
@@ -181,14 +131,8 @@ fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
         &format!("to_revision = 3\ngone_nodes = [\"1\", \"2\", \"3\"]\n{endpoint}"),
     )?;
     site.apply()?.expect_ok();
-    let member = tests::cluster::Member {
-        host: &site.hosts()[3],
-        ..site.member(1)
-    };
-    assert_eq!(
-        member.etcdctl(&["get", "color", "--print-value-only"])?,
-        "red"
-    );
+    let member = tests::cluster::Member { host: &site.hosts()[3], ..site.member(1) };
+    assert_eq!(member.etcdctl(&["get", "color", "--print-value-only"])?, "red");
     site.expect_no_change()?;
     scene.site.down()
 }
@@ -205,11 +149,10 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
     member.etcdctl(&["put", "color", "red"])?;
     scene.point(1)?;
 
-    // Copies of the first snapshot, its marker and the first delta, as if the cluster had been idle for years.
-    let (snapshots, deltas) = (
-        scene.bucket.path("etcd/demo"),
-        scene.bucket.path("etcd/demo.deltas"),
-    );
+    // Copies of the first snapshot, its marker and the first delta, as if the cluster had been idle
+    // for years.
+    let (snapshots, deltas) =
+        (scene.bucket.path("etcd/demo"), scene.bucket.path("etcd/demo.deltas"));
     let first = |folder: &Path, ending| found(folder, ending).remove(0);
     let originals = [
         first(&snapshots, ".db.age"),
@@ -220,10 +163,7 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
     let mut copies = Vec::new();
     for year in ["2020", "2021"] {
         for original in &originals {
-            let name = original
-                .file_name()
-                .and_then(|name| name.to_str())
-                .ok_or("a name")?;
+            let name = original.file_name().and_then(|name| name.to_str()).ok_or("a name")?;
             let name = format!("{year}0101T000000Z{}", &name["20200101T000000Z".len()..]);
             let folder = if original.starts_with(&snapshots) {
                 snapshots.join(year).join("01")
@@ -246,10 +186,7 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
     let restored = site.apply()?;
     restored.expect_ok();
     restored.expect_output("2021/01/20210101T000000Z");
-    assert_eq!(
-        member.etcdctl(&["get", "color", "--print-value-only"])?,
-        "green"
-    );
+    assert_eq!(member.etcdctl(&["get", "color", "--print-value-only"])?, "green");
     scene.site.down()
 }
 
@@ -262,12 +199,8 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     let put = |color: &str| member.etcdctl(&["put", "color", color]).map(drop);
 
     // The survivor misses revision 2, and then reuses it under the same cluster ID.
-    member
-        .host
-        .root_text(&["systemctl", "stop", "etcd-demo-1"])?;
-    until("the others accept writes", || {
-        site.member(2).etcdctl(&["get", "color"]).is_ok()
-    })?;
+    member.host.root_text(&["systemctl", "stop", "etcd-demo-1"])?;
+    until("the others accept writes", || site.member(2).etcdctl(&["get", "color"]).is_ok())?;
     site.member(2).etcdctl(&["put", "color", "lost"])?;
     assert_eq!(scene.point(2)?.revision, 2);
     for (number, host) in (2..).zip(&site.hosts()[1..]) {
@@ -285,11 +218,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     put("red")?;
     scene.point(1)?;
     let windows = scene.windows()?;
-    assert_eq!(
-        windows.last().ok_or("a window")?["to_revision"],
-        2,
-        "{windows:#?}"
-    );
+    assert_eq!(windows.last().ok_or("a window")?["to_revision"], 2, "{windows:#?}");
     assert_eq!(windows[0]["to_revision"], 3, "{windows:#?}");
 
     // All disks go back to revision 3, with the same members.
@@ -299,13 +228,12 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
         }
         for (number, host) in (1..).zip(site.hosts()) {
             let script = format!(
-                "cd /var/lib/etcd/etcd-demo-{number}; {commands}; systemctl start --no-block etcd-demo-{number}"
+                "cd /var/lib/etcd/etcd-demo-{number}; {commands}; systemctl start --no-block \
+                 etcd-demo-{number}"
             );
             host.root_text(&["sh", "-ec", &script])?;
         }
-        until("the cluster serves", || {
-            member.etcdctl(&["get", "color"]).is_ok()
-        })
+        until("the cluster serves", || member.etcdctl(&["get", "color"]).is_ok())
     };
     on_all("cp -a member /root/member")?;
     put("undone")?;
@@ -318,17 +246,13 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     }
     scene.point(1)?;
     scene.restore("both", "to_revision = 4")?;
-    site.plan()?
-        .expect_output("The revision exists in several histories");
+    site.plan()?.expect_output("The revision exists in several histories");
     scene.restore("latest", "")?;
     site.apply()?.expect_ok();
     let color: Json =
         serde_json::from_str(&member.etcdctl(&["get", "color", "--write-out=json"])?)?;
     assert_eq!(
-        (
-            &color["kvs"][0]["mod_revision"],
-            &color["kvs"][0]["version"]
-        ),
+        (&color["kvs"][0]["mod_revision"], &color["kvs"][0]["version"]),
         (&6.into(), &5.into())
     );
     scene.site.down()
@@ -338,24 +262,13 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
 fn a_snapshot_without_room_for_its_local_copy_stays_on_the_timeline() -> Outcome {
     let scene = Scene::new("pitr-full", 1, "")?;
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-    site.write(
-        "schedule.tf",
-        &scene.schedule("15m", "directory = \"/srv/backups\"")?,
-    )?;
+    site.write("schedule.tf", &scene.schedule("15m", "directory = \"/srv/backups\"")?)?;
     site.apply()?.expect_ok();
     scene.point(1)?;
     let mut expected = timelines(&scene.bucket);
     expected.push(expected.last().ok_or("a marker")?.clone());
 
-    host.root_text(&[
-        "mount",
-        "-t",
-        "tmpfs",
-        "-o",
-        "size=1M",
-        "full",
-        "/srv/backups",
-    ])?;
+    host.root_text(&["mount", "-t", "tmpfs", "-o", "size=1M", "full", "/srv/backups"])?;
     // A later revision gives the marker a name of its own.
     site.member(1).etcdctl(&["put", "color", "green"])?;
     host.root_text(&TAKE)?;
@@ -372,14 +285,17 @@ fn a_large_delta_needs_little_memory() -> Outcome {
     site.write("schedule.tf", &scene.schedule("15m", "")?)?;
     site.apply()?.expect_ok();
     let script = "systemctl stop etcd-delta-demo.timer; cd /etc/etcd/ssl
-        for key in $(seq 45); do
-          head -c 1000000 /dev/urandom | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \\
+        for key in $(seq 45); \
+                  do
+          head -c 1000000 /dev/urandom | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 \
+                  --cacert main-root_ca.crt \\
             --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key > /dev/null
         done";
     member.host.root_text(&["sh", "-ec", script])?;
     let delta = ["/opt/etcd-node/current/etcd-node", "delta", "demo", "--now"];
     let peak_kib = peak_heap_kib(member.host, &delta)?;
-    // The delta is nearly the largest that the timer saves. It would not fit beside the 20 MiB of the upload's parts.
+    // The delta is nearly the largest that the timer saves. It would not fit beside the 20 MiB of
+    // the upload's parts.
     assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
     scene.restore("large", "to_revision = 40")?;
     site.apply()?.expect_ok();

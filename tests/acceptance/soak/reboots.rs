@@ -34,11 +34,7 @@ fn a_member_survives_a_reboot_with_flatcars_tmpfiles_rule() -> Outcome {
     host.root_text(&["rm", RULE])?;
     as_at_boot()?;
     assert_eq!(access()?, "etcd 700");
-    host.root_text(&[
-        "sh",
-        "-ec",
-        "chown root /var/lib/etcd; chmod 711 /var/lib/etcd",
-    ])?;
+    host.root_text(&["sh", "-ec", "chown root /var/lib/etcd; chmod 711 /var/lib/etcd"])?;
     let running = process()?;
     let repair = site.apply()?;
     repair.expect_ok();
@@ -51,8 +47,7 @@ fn a_member_survives_a_reboot_with_flatcars_tmpfiles_rule() -> Outcome {
         value.is_ok_and(|value| value.ends_with("green"))
     })?;
     until("step-ca runs after the reboot", || {
-        host.root_text(&["systemctl", "is-active", "step-ca"])
-            .is_ok()
+        host.root_text(&["systemctl", "is-active", "step-ca"]).is_ok()
     })?;
     site.expect_no_change()?;
 

@@ -51,9 +51,7 @@ fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
     host.root_text(&renewal)?;
 
     host.root_text(&["sh", "-ec", DISK])?;
-    until("the member is back", || {
-        site.member(1).etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
+    until("the member is back", || site.member(1).etcdctl(&["endpoint", "health"]).is_ok())?;
     site.expect_no_change()?;
     let destroy = site.destroy()?;
     assert_eq!(destroy.code, 1, "{destroy}");
@@ -70,7 +68,8 @@ fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
 fn opt_may_be_a_symlink() -> Outcome {
     let site = Site::prepared("opt-symlink", vec![HostSpec::new(Release::Bookworm); 3])?;
     let shell = |index: usize, script: &str| site.hosts()[index].root_text(&["sh", "-ec", script]);
-    // The layout of Fedora CoreOS, a directory on another disk, and a target that the units cannot see.
+    // The layout of Fedora CoreOS, a directory on another disk, and a target that the units cannot
+    // see.
     shell(0, "rmdir /opt; mkdir -p /var/opt; ln -s var/opt /opt")?;
     shell(1, "mkdir /srv/bin; ln -s /srv/bin /opt/bin")?;
     shell(2, "rmdir /opt; mkdir /home/opt; ln -s home/opt /opt")?;

@@ -52,11 +52,7 @@ fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
 fn can_put(host: &Host, directory: &str, key: &str) -> bool {
     let tls =
         "--endpoints https://127.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key";
-    shell(
-        host,
-        &format!("cd {directory}; /opt/bin/etcdctl {tls} put {key} 1"),
-    )
-    .is_ok()
+    shell(host, &format!("cd {directory}; /opt/bin/etcdctl {tls} put {key} 1")).is_ok()
 }
 
 /// All keys with their values, versions and revisions. Revision 0 is the current one.
@@ -73,21 +69,14 @@ fn keys(member: &Member<'_>, revision: i64) -> Result<Json, Box<dyn Error>> {
 
 fn rules(member: &Member<'_>) -> Result<Vec<String>, Box<dyn Error>> {
     let queries = ["user list", "role list", "user get app", "role get app"];
-    queries
-        .iter()
-        .map(|words| member.etcdctl(&words.split(' ').collect::<Vec<_>>()))
-        .collect()
+    queries.iter().map(|words| member.etcdctl(&words.split(' ').collect::<Vec<_>>())).collect()
 }
 
-/// Creates everything, and changes the access after the snapshot. Returns an archive of the clients' files.
+/// Creates everything, and changes the access after the snapshot. Returns an archive of the
+/// clients' files.
 fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     let (site, first) = (&scene.site, &scene.site.hosts()[0]);
-    let of_ca = code(
-        "docs/guides/when-hosts-die.md",
-        "## Back up the CA",
-        "terraform",
-    )?
-    .concat();
+    let of_ca = code("docs/guides/when-hosts-die.md", "## Back up the CA", "terraform")?.concat();
     let of_ca = of_ca
         .replace("acme-etcd-ca", "acme-etcd")
         .replace("  s3 {", "  secrets_version = 1\n  s3 {");
@@ -114,9 +103,7 @@ fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
 fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
     let snapshot = host.root_directory().join("root/offline.db");
     let mut command = Command::new(provider(&Home::open()?)?.binary);
-    command
-        .current_dir(scene.site.directory())
-        .envs(scene.site.environment.clone());
+    command.current_dir(scene.site.directory()).envs(scene.site.environment.clone());
     command.args([
         "recover",
         "demo",
@@ -128,31 +115,21 @@ fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
     ]);
     Run::from(command.output()?).expect_output(".db.age");
     command
-        .args([
-            "--key-file=identity.txt",
-            &format!("--to-revision={revision}"),
-            "--output",
-        ])
+        .args(["--key-file=identity.txt", &format!("--to-revision={revision}"), "--output"])
         .arg(&snapshot);
     Run::from(command.output()?).expect_ok();
     let status = shell(
         host,
-        "cd /root; PATH=/opt/bin; etcdutl snapshot restore offline.db --data-dir offline >&2; etcdutl snapshot status offline.db -w json",
+        "cd /root; PATH=/opt/bin; etcdutl snapshot restore offline.db --data-dir offline >&2; \
+         etcdutl snapshot status offline.db -w json",
     )?;
     assert_eq!(serde_json::from_str::<Json>(&status)?["revision"], revision);
-    assert!(
-        fs::metadata(snapshot)?.len() < 1 << 20,
-        "the history is compacted"
-    );
+    assert!(fs::metadata(snapshot)?.len() < 1 << 20, "the history is compacted");
     Ok(())
 }
 
 fn recovers(name: &str, keeps_state: bool) -> Outcome {
-    let mut scene = Scene::new(
-        name,
-        3,
-        "admin_user = \"root\"\ncertificate_revocation = true",
-    )?;
+    let mut scene = Scene::new(name, 3, "admin_user = \"root\"\ncertificate_revocation = true")?;
     let clients = set_up(&scene)?;
     let members = [1, 2, 3].map(|number| scene.site.member(number));
     for _ in 0..20 {
@@ -169,10 +146,7 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
     })?;
     let (revision, old_keys, old_rules) = saved?;
 
-    scene
-        .site
-        .lab
-        .add(&vec![HostSpec::new(Release::Bookworm); 3])?;
+    scene.site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
     let (site, new) = (&scene.site, &scene.site.hosts()[3..]);
     if !keeps_state {
         fs::remove_file(site.directory().join("terraform.tfstate"))?;
@@ -180,40 +154,25 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
     let mut variables = site.quickstart();
     variables["hosts"] = json!(new.iter().map(Host::address).collect::<Vec<_>>());
     site.set(&variables)?;
-    let blocks = code(
-        "docs/guides/when-hosts-die.md",
-        "## All hosts are lost",
-        "terraform",
-    )?;
+    let blocks = code("docs/guides/when-hosts-die.md", "## All hosts are lost", "terraform")?;
     let [of_cluster, of_ca] = [0, 1].map(|index| {
-        let block = blocks[index]
-            .replace("acme-etcd-ca", "acme-etcd")
-            .replace("ca-identity", "identity");
+        let block =
+            blocks[index].replace("acme-etcd-ca", "acme-etcd").replace("ca-identity", "identity");
         filled(&block, &scene.bucket, &scene.age)
     });
-    let of_cluster = of_cluster.replace(
-        "gone_nodes",
-        &format!("to_revision = {revision}\ngone_nodes"),
-    );
+    let of_cluster =
+        of_cluster.replace("gone_nodes", &format!("to_revision = {revision}\ngone_nodes"));
     site.write(
         "main.tf",
-        &site
-            .with(&of_cluster)?
-            .replace("active_node", &format!("{of_ca}\nactive_node")),
+        &site.with(&of_cluster)?.replace("active_node", &format!("{of_ca}\nactive_node")),
     )?;
     site.apply()?.expect_ok();
 
-    let member = Member {
-        host: &new[0],
-        ..site.member(1)
-    };
+    let member = Member { host: &new[0], ..site.member(1) };
     assert!(keys(&member, 0)? == old_keys, "the keys differ");
     assert_eq!(rules(&member)?, old_rules);
     for host in new {
-        shell(
-            host,
-            &format!("echo {clients} | base64 -d | tar -xzC /root"),
-        )?;
+        shell(host, &format!("echo {clients} | base64 -d | tar -xzC /root"))?;
         assert!(
             can_put(host, "/root/kept", "/after/a") && !can_put(host, "/root/kept", "/before/a")
         );

@@ -1,4 +1,5 @@
-//! Patroni with its default timeouts, a kube-apiserver, watches and a lease all outlast the changes of a cluster.
+//! Patroni with its default timeouts, a kube-apiserver, watches and a lease all outlast the changes
+//! of a cluster.
 
 use std::{error::Error, io::Write as _};
 
@@ -17,20 +18,15 @@ const TLS: [&str; 3] = [
     "/etc/etcd-client/ssl/etcd-demo-client.key",
 ];
 
-/// kubeadm's readiness probe: every second, with a timeout of 15 s. Three failures in a row make a server unready.
-const PROBE: &str = "while sleep 1; do curl -sfk -m 15 -o /dev/null https://127.0.0.1:6443/readyz && printf . || printf x; done > /run/readiness";
+/// kubeadm's readiness probe: every second, with a timeout of 15 s. Three failures in a row make a
+/// server unready.
+const PROBE: &str = "while sleep 1; do curl -sfk -m 15 -o /dev/null https://127.0.0.1:6443/readyz \
+                     && printf . || printf x; done > /run/readiness";
 
 fn apply(site: &Site, settings: &str) -> Outcome {
-    let hosts: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| host.address().to_string())
-        .collect();
+    let hosts: Vec<String> = site.hosts().iter().map(|host| host.address().to_string()).collect();
     let locals = format!("locals {{\n hosts = {hosts:?}\n settings = {{ {settings} }}\n}}\n");
-    site.write(
-        "main.tf",
-        &format!("{}{locals}{}", site.head(), include_str!("unnoticed.tf")),
-    )?;
+    site.write("main.tf", &format!("{}{locals}{}", site.head(), include_str!("unnoticed.tf")))?;
     if settings.is_empty() {
         site.init()?;
     }
@@ -44,20 +40,15 @@ fn start_api_server(site: &Site) -> Outcome {
     host.root_text(&[
         "sh",
         "-ec",
-        &code(api_servers::GUIDE, "### With kubeadm", "shell")?
-            .concat()
-            .replace("k8s", "demo"),
+        &code(api_servers::GUIDE, "### With kubeadm", "shell")?.concat().replace("k8s", "demo"),
     ])?;
     let manifest = api_servers::prepare(
         host,
         &programs,
         &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat(),
     )?;
-    let urls: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| format!("https://{}:2379", host.address()))
-        .collect();
+    let urls: Vec<String> =
+        site.hosts().iter().map(|host| format!("https://{}:2379", host.address())).collect();
     let [roots, certificate, key] = TLS;
     let flags = [
         ("servers", urls.join(",").as_str()),
@@ -66,19 +57,13 @@ fn start_api_server(site: &Site) -> Outcome {
         ("keyfile", key),
     ]
     .map(|(name, value)| format!("--etcd-{name}={value}").into());
-    api_servers::serve(
-        host,
-        &api_servers::with_output(&manifest, Some(&flags.to_vec()))?,
-    )?;
+    api_servers::serve(host, &api_servers::with_output(&manifest, Some(&flags.to_vec()))?)?;
     host.root_text(&["systemd-run", "--quiet", "sh", "-c", PROBE])?;
     Ok(())
 }
 
 fn unnoticed(name: &str, work: impl FnOnce(&Site) -> Outcome) -> Result<Report, Box<dyn Error>> {
-    let plain = HostSpec {
-        sorts_after_loopback: true,
-        ..HostSpec::new(Release::Bookworm)
-    };
+    let plain = HostSpec { sorts_after_loopback: true, ..HostSpec::new(Release::Bookworm) };
     let database = plain.clone().with_packages(&patroni::PACKAGES);
     let site =
         Site::new(name, vec![database.clone(), database, plain.clone(), plain])?.with_helper()?;
@@ -87,12 +72,7 @@ fn unnoticed(name: &str, work: impl FnOnce(&Site) -> Outcome) -> Result<Report, 
     start_api_server(&site)?;
     let host = &site.hosts()[0];
     // A demotion restarts PostgreSQL.
-    let primary = || {
-        patroni::sql(
-            host,
-            "select pg_postmaster_start_time(), pg_is_in_recovery()",
-        )
-    };
+    let primary = || patroni::sql(host, "select pg_postmaster_start_time(), pg_is_in_recovery()");
     let before = primary()?;
     let (result, report) = clients::during(host, TLS, site.hosts(), || work(&site))
         .map_err(|error| error as Box<dyn Error>)?;
@@ -101,15 +81,9 @@ fn unnoticed(name: &str, work: impl FnOnce(&Site) -> Outcome) -> Result<Report, 
     let log = host.root_text(&["journalctl", "-u", "patroni", "-o", "cat"])?;
     assert!(!log.contains("demot"), "{log}");
     assert_eq!(primary()?, before);
-    assert!(
-        report.writes > 0 && report.has_lease && report.missed_events == 0,
-        "{report:?}"
-    );
+    assert!(report.writes > 0 && report.has_lease && report.missed_events == 0, "{report:?}");
     let readiness = host.root_text(&["cat", "/run/readiness"])?;
-    assert!(
-        readiness.contains('.') && !readiness.contains("xxx"),
-        "{readiness}"
-    );
+    assert!(readiness.contains('.') && !readiness.contains("xxx"), "{readiness}");
     site.down()?;
     Ok(report)
 }
@@ -128,17 +102,9 @@ fn clients_outlast_fifty_restarts() -> Outcome {
 fn clients_outlast_manual_restarts_an_upgrade_a_replacement_and_a_rotation() -> Outcome {
     let work = |site: &Site| {
         for host in &site.hosts()[..3] {
-            host.root_text(&[
-                "systemctl",
-                "restart",
-                &format!("etcd-demo-{}", host.name()),
-            ])?;
+            host.root_text(&["systemctl", "restart", &format!("etcd-demo-{}", host.name())])?;
         }
-        let changes = [
-            "version = \"3.6.16\"",
-            "members = [1, 2, 4]",
-            "ca = \"next\"",
-        ];
+        let changes = ["version = \"3.6.16\"", "members = [1, 2, 4]", "ca = \"next\""];
         (1..=changes.len()).try_for_each(|count| apply(site, &changes[..count].join(", ")))
     };
     unnoticed("changes", work).map(drop)

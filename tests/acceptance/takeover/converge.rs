@@ -1,4 +1,5 @@
-//! What converging does to the neighbours and clients of a member, and what happens when the previous tool returns.
+//! What converging does to the neighbours and clients of a member, and what happens when the
+//! previous tool returns.
 
 use std::{error::Error, fs};
 
@@ -49,13 +50,8 @@ impl Single {
         let members = format!("etcd3=https://{}:2380", host.address());
         LAYOUTS[2].install(host, &OlderCa::new()?, &members)?;
         let configuration = site.with("take_over = true")?;
-        let single = Self {
-            site,
-            configuration,
-        };
-        single.run(&format!(
-            "systemctl start etcd\n{script}\nsystemctl restart etcd"
-        ))?;
+        let single = Self { site, configuration };
+        single.run(&format!("systemctl start etcd\n{script}\nsystemctl restart etcd"))?;
         until("the gateway responds", || single.run(GATEWAY).is_ok())?;
         single.configure("")?;
         single.site.apply()?.expect_ok();
@@ -109,8 +105,9 @@ mod soak {
         let application = "systemctl show -P MainPID app";
         let before = single.run(application)?;
         single.run(
-        "sed -i s/Requires=etcd/After=etcd-demo-1/ /etc/systemd/system/app.service; systemctl daemon-reload",
-    )?;
+            "sed -i s/Requires=etcd/After=etcd-demo-1/ /etc/systemd/system/app.service; systemctl \
+             daemon-reload",
+        )?;
         single.configure(&format!(
             "{CONVERGE}\naccept_losses = [\"enable-v2\", \"http://127.0.0.1:4001\"]"
         ))?;

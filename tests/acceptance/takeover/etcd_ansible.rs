@@ -1,4 +1,5 @@
-//! A cluster of etcd-ansible is taken over with its step-ca. Its client never changes its root or its certificate.
+//! A cluster of etcd-ansible is taken over with its step-ca. Its client never changes its root or
+//! its certificate.
 
 use std::{error::Error, fs};
 
@@ -12,14 +13,10 @@ use tests::{
 use crate::killed::{Kill, apply_with_kills, apply_with_recorded_kills};
 
 /// The hosts are prepared without a member, because the script needs the step binaries.
-const EMPTY: Layout = Layout {
-    name: "ansible",
-    version: "3.5.35",
-    scheme: "https",
-    script: "",
-};
+const EMPTY: Layout = Layout { name: "ansible", version: "3.5.35", scheme: "https", script: "" };
 
-/// Renews a copy of the client's certificate, and requests a new one, at the CA of the host that runs this.
+/// Renews a copy of the client's certificate, and requests a new one, at the CA of the host that
+/// runs this.
 const USE_CA: &str = r#"ca="--ca-url https://$ADDRESS:9000 --root ca.crt"
 ./step ca renew --force --out renewed.crt $ca app.crt app.key
 ./step ca certificate new new.crt new.key --force $ca --not-after 17520h \
@@ -48,10 +45,7 @@ impl Scene {
         }
         cluster.await_healthy()?;
         let configuration = cluster.discover()?;
-        Ok(Self {
-            cluster,
-            configuration,
-        })
+        Ok(Self { cluster, configuration })
     }
 
     /// Writes the configuration, in which each attribute's line is replaced with a text.
@@ -59,10 +53,7 @@ impl Scene {
         let mut text = self.configuration.clone();
         for (attribute, replacement) in edits {
             let start = format!("  {attribute} ");
-            let line = self
-                .configuration
-                .lines()
-                .find(|line| line.starts_with(&start));
+            let line = self.configuration.lines().find(|line| line.starts_with(&start));
             let line = line.ok_or_else(|| format!("no {attribute} in {text}"))?;
             text = text.replace(line, replacement);
         }
@@ -78,9 +69,7 @@ impl Scene {
     }
 
     fn on_all(&self, script: &str) -> Result<Vec<String>, Box<dyn Error>> {
-        (1..=3)
-            .map(|number| self.cluster.run(number, script))
-            .collect()
+        (1..=3).map(|number| self.cluster.run(number, script)).collect()
     }
 
     /// Checks what clients of the previous tool depend on, and that its files are unchanged.
@@ -88,14 +77,11 @@ impl Scene {
         let cluster = &self.cluster;
         cluster.etcdctl("endpoint health")?;
         cluster.run(1, USE_CA)?;
-        cluster.run(
-            1,
-            "! systemctl is-active step-ca && ! systemctl is-enabled step-ca",
-        )?;
+        cluster.run(1, "! systemctl is-active step-ca && ! systemctl is-enabled step-ca")?;
         self.on_all("sha256sum --check --quiet untouched")?;
         self.on_all(
-            "for name in etcd.kube-system.svc member-$NUMBER.example.org; do \
-             openssl s_client -connect $ADDRESS:2379 -CAfile ca.crt -cert app.crt -cert_chain app.crt -key app.key \
+            "for name in etcd.kube-system.svc member-$NUMBER.example.org; do openssl s_client \
+             -connect $ADDRESS:2379 -CAfile ca.crt -cert app.crt -cert_chain app.crt -key app.key \
              -verify_hostname $name -verify_return_error </dev/null; done",
         )?;
         Ok(())
@@ -115,13 +101,12 @@ mod soak {
         let scene = Scene::new()?;
         let (cluster, site) = (&scene.cluster, &scene.cluster.site);
         cluster.while_writing(|| {
-            // A short step can finish during the kill that follows another, so only slow ones are required.
+            // A short step can finish during the kill that follows another, so only slow ones are
+            // required.
             let adoption = ["prepare the host", "install step-ca", "install etcd"];
-            for (edits, kinds) in [
-                (&[][..], &adoption[..]),
-                (&[CONVERGE], &["take over node"]),
-                (&[FINISH], &[]),
-            ] {
+            for (edits, kinds) in
+                [(&[][..], &adoption[..]), (&[CONVERGE], &["take over node"]), (&[FINISH], &[])]
+            {
                 scene.configure(edits)?;
                 let mut steps = BTreeSet::new();
                 let kills = apply_with_recorded_kills(site, Kill::Steps, &mut steps)?;
@@ -150,24 +135,15 @@ mod soak {
             scene.expect_clients_work()?;
 
             // The previous unit wins the port, as it can at boot after a run of the playbook.
-            cluster.run(
-                1,
-                "systemctl stop step-ca-k8s; systemctl enable --quiet --now step-ca",
-            )?;
-            scene.apply(
-                &[],
-                "step-ca.service of the previous tool is running or enabled",
-            )?;
+            cluster.run(1, "systemctl stop step-ca-k8s; systemctl enable --quiet --now step-ca")?;
+            scene.apply(&[], "step-ca.service of the previous tool is running or enabled")?;
             scene.expect_clients_work()?;
 
             let unprotect = "deletion_protection = false\ndelete_data = true";
             let ca = format!("active_node = \"1\"\n{unprotect}");
             let members = format!("take_over = true\n{unprotect}");
             scene.apply(
-                &[
-                    ("active_node", ca.as_str()),
-                    ("take_over", members.as_str()),
-                ],
+                &[("active_node", ca.as_str()), ("take_over", members.as_str())],
                 "deletion_protection",
             )?;
             let destroy = site.destroy()?;
@@ -187,37 +163,32 @@ mod soak {
         scene.configure(&[])?;
         let dependent = "/etc/systemd/system/app.service";
         let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
-        cluster.run(
-            1,
-            &format!("printf '{unit}' > {dependent}; systemctl start app"),
-        )?;
+        cluster.run(1, &format!("printf '{unit}' > {dependent}; systemctl start app"))?;
         let plan = site.plan()?;
         assert!(!plan.is_ok(), "{plan}");
         plan.expect_output("app.service would stop with it");
-        cluster.run(
-            1,
-            &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
-        )?;
+        cluster.run(1, &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"))?;
 
         let invocations =
             || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
         let before = invocations()?;
         cluster.while_writing(|| {
-        scene.apply(&[], "takes over step-ca.service")?;
-        assert_eq!(invocations()?, before, "no member restarts");
-        let root = cluster.run(1, "./step certificate fingerprint ca.crt")?;
-        assert_eq!(site.state("etcd_step_ca.k8s")?["root_fingerprint"], root.trim());
-        scene.expect_clients_work()?;
-        // The previous tool's timers renew at the new CA.
-        cluster.run(3, "systemctl start step-renew-k8s-server step-renew-k8s-client")?;
+            scene.apply(&[], "takes over step-ca.service")?;
+            assert_eq!(invocations()?, before, "no member restarts");
+            let root = cluster.run(1, "./step certificate fingerprint ca.crt")?;
+            assert_eq!(site.state("etcd_step_ca.k8s")?["root_fingerprint"], root.trim());
+            scene.expect_clients_work()?;
+            // The previous tool's timers renew at the new CA.
+            cluster.run(3, "systemctl start step-renew-k8s-server step-renew-k8s-client")?;
 
-        scene.apply(&[CONVERGE], "with one restart")?;
-        scene.on_all(
-            "systemctl is-active step-renew-k8s-client-previous.timer; systemctl start step-renew-k8s-client-previous",
-        )?;
-        scene.apply(&[FINISH], "will switch to certificates")?;
-        scene.expect_clients_work()
-    })?;
+            scene.apply(&[CONVERGE], "with one restart")?;
+            scene.on_all(
+                "systemctl is-active step-renew-k8s-client-previous.timer; systemctl start \
+                 step-renew-k8s-client-previous",
+            )?;
+            scene.apply(&[FINISH], "will switch to certificates")?;
+            scene.expect_clients_work()
+        })?;
 
         // The standby had never received the keys from the previous tool.
         let failover = ("active_node", "active_node = \"2\"");

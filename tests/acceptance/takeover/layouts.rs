@@ -55,10 +55,7 @@ impl Adopted {
         cluster.site.write("main.tf", &configuration)?;
         apply(&cluster)?;
         assert_eq!(invocation()?, before, "the member was restarted");
-        Ok(Self {
-            cluster,
-            configuration,
-        })
+        Ok(Self { cluster, configuration })
     }
 
     /// Writes the configuration with `lines` in place of `take_over`.
@@ -102,7 +99,8 @@ fn expect_refusal(cluster: &Unmanaged, expected: &[&str]) -> Result<String, Box<
 mod soak {
     use super::*;
 
-    /// Adopts and converges three members under a writer, and then moves them to the new CA, with `finally` in place of `take_over`.
+    /// Adopts and converges three members under a writer, and then moves them to the new CA, with
+    /// `finally` in place of `take_over`.
     fn take_over(cluster: Unmanaged, losses: &str, finally: &str) -> Outcome {
         let ids = |cluster: &Unmanaged| cluster.etcdctl("member list | cut -d, -f1 | sort");
         let before = ids(&cluster)?;
@@ -113,19 +111,13 @@ mod soak {
         cluster.while_writing(|| apply(cluster))?;
         assert_eq!(ids(cluster)?, before);
         for number in 1..=3 {
-            cluster.run(
-                number,
-                "! systemctl is-active etcd && ! systemctl is-enabled etcd",
-            )?;
+            cluster.run(number, "! systemctl is-active etcd && ! systemctl is-enabled etcd")?;
         }
         adopted.replace_take_over(finally)?;
         apply(cluster)?;
         let plan = cluster.site.plan()?;
         assert!(!plan.text.contains("lacks permission"), "{plan}");
-        assert!(
-            cluster.etcdctl("get key").is_err(),
-            "the old CA is still trusted"
-        );
+        assert!(cluster.etcdctl("get key").is_err(), "the old CA is still trusted");
         cluster.run(1, "! ls /etc/etcd/ssl | grep kept")?;
         adopted.cluster.site.down()
     }
@@ -140,18 +132,14 @@ mod soak {
         let cluster = Adopted::new(cluster, &expected)?.cluster;
         let plan = cluster.site.plan()?;
         assert!(!plan.text.contains("Options that change"), "{plan}");
-        for command in [
-            "user add etcd-member-node1 --no-password",
-            "user grant-role etcd-member-node1 root",
-        ] {
+        for command in
+            ["user add etcd-member-node1 --no-password", "user grant-role etcd-member-node1 root"]
+        {
             plan.expect_output(&format!("`etcdctl {command}`"));
             cluster.etcdctl(command)?;
         }
         let plan = cluster.site.plan()?;
-        assert!(
-            plan.is_ok() && !plan.text.contains("lacks permission"),
-            "{plan}"
-        );
+        assert!(plan.is_ok() && !plan.text.contains("lacks permission"), "{plan}");
         cluster.site.down()
     }
 
@@ -159,9 +147,7 @@ mod soak {
     fn etcdadm_is_adopted() -> Outcome {
         let adopted = Adopted::new(Unmanaged::start(Layout::ETCDADM, 1)?, &["by etcdadm"])?;
         // The provider links its own binaries there if the names are free.
-        adopted
-            .cluster
-            .run(1, "test ! -L /opt/bin/etcd; cmp etcd /opt/bin/etcd")?;
+        adopted.cluster.run(1, "test ! -L /opt/bin/etcd; cmp etcd /opt/bin/etcd")?;
         adopted.cluster.site.down()
     }
 
@@ -200,16 +186,18 @@ mod soak {
     fn a_server_only_certificate_is_adopted_and_its_last_backup_job_needs_a_schedule() -> Outcome {
         let cluster = Unmanaged::start(Layout::RPM, 1)?;
         cluster.run(
-        1,
-        "install -D /dev/stdin /etc/cron.daily/save <<END\netcdctl snapshot save /srv/etcd.db\nEND",
-    )?;
+            1,
+            "install -D /dev/stdin /etc/cron.daily/save <<END\netcdctl snapshot save \
+             /srv/etcd.db\nEND",
+        )?;
         let adopted = Adopted::new(cluster, &["by the RPM package"])?;
         let (site, warning) = (&adopted.cluster.site, "retire disables the last backup job");
         let retire = r#"retire = ["1: /etc/cron.daily/save"]"#;
         adopted.add(retire)?;
         site.plan()?.expect_output(warning);
 
-        // The first backup of a schedule also shows that the timers have a certificate that the member accepts.
+        // The first backup of a schedule also shows that the timers have a certificate that the
+        // member accepts.
         adopted.add("")?;
         site.write("schedule.tf", SCHEDULE)?;
         site.apply()?.expect_ok();
@@ -225,10 +213,7 @@ mod soak {
         cluster.run(1, SEPARATE_CA)?;
         let configuration = expect_refusal(&cluster, &["set take_over_credentials"])?;
         let discovered = cluster.discover()?;
-        expect_all(
-            &discovered,
-            &["in take_over_credentials", "resource \"etcd_cluster\""],
-        );
+        expect_all(&discovered, &["in take_over_credentials", "resource \"etcd_cluster\""]);
         assert!(!discovered.contains("UnknownIssuer"), "{discovered}");
         let site = &cluster.site;
         let configure = |lines: &str| {
@@ -241,8 +226,7 @@ mod soak {
         apply(&cluster)?;
 
         configure(&CREDENTIALS.replace("/root/fixture/app", "/etc/pki/etcd/peer"))?;
-        site.plan()?
-            .expect_output("cannot be queried with /etc/pki/etcd/peer.crt");
+        site.plan()?.expect_output("cannot be queried with /etc/pki/etcd/peer.crt");
 
         configure(&format!("{CREDENTIALS}\n{CONVERGE}"))?;
         apply(&cluster)?;
@@ -295,22 +279,18 @@ mod soak {
         let cluster = Unmanaged::start(Layout::PIGSTY, 1)?;
         cluster.run(
             1,
-            "systemctl stop etcd; mv /data/etcd etcd.data; mount -t tmpfs -o mode=755,size=4g none /data; mv etcd.data /data/etcd; systemctl start etcd",
+            "systemctl stop etcd; mv /data/etcd etcd.data; mount -t tmpfs -o mode=755,size=4g \
+             none /data; mv etcd.data /data/etcd; systemctl start etcd",
         )?;
         let configuration = cluster.discover()?;
         cluster.site.write("main.tf", &configuration)?;
         let plan = cluster.site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("are on different file systems");
-        let adopted = Adopted {
-            cluster,
-            configuration,
-        };
+        let adopted = Adopted { cluster, configuration };
         adopted.add(&format!("{CONVERGE}\ndata_dir = \"/data/members\""))?;
         apply(&adopted.cluster)?;
-        adopted
-            .cluster
-            .run(1, "test -d /data/members/etcd-etcd-1/member")?;
+        adopted.cluster.run(1, "test -d /data/members/etcd-etcd-1/member")?;
         adopted.cluster.site.down()
     }
 
@@ -321,11 +301,7 @@ mod soak {
 
     #[test]
     fn kubeasz() -> Outcome {
-        take_over(
-            Unmanaged::start(Layout::KUBEASZ, 3)?,
-            r#""http://127.0.0.1:2379""#,
-            "",
-        )
+        take_over(Unmanaged::start(Layout::KUBEASZ, 3)?, r#""http://127.0.0.1:2379""#, "")
     }
 
     #[test]
@@ -333,12 +309,13 @@ mod soak {
         take_over(Unmanaged::start(Layout::RPM, 3)?, "", "")
     }
 
-    /// Each member has a server certificate that etcd serves and rustls rejects: from a CA that it does not trust itself,
-    /// self-signed as a CA, and of version 1 without names, over TLS 1.2.
+    /// Each member has a server certificate that etcd serves and rustls rejects: from a CA that it
+    /// does not trust itself, self-signed as a CA, and of version 1 without names, over TLS 1.2.
     const ODD_CERTIFICATES: [&str; 3] = [
         "authority servers; issue $tls/server.crt $tls/server.key server serverAuth servers",
         "openssl req -x509 -key $tls/server.key -days 400 -subj /CN=server -out $tls/server.crt",
-        "openssl req -new -key $tls/server.key -subj /CN=server | openssl x509 -req -CA ca.crt -CAkey ca.key -days 400 -out $tls/server.crt
+        "openssl req -new -key $tls/server.key -subj /CN=server | openssl x509 -req -CA ca.crt \
+         -CAkey ca.key -days 400 -out $tls/server.crt
          echo ETCD_TLS_MAX_VERSION=TLS1.2 >> /etc/etcd/etcd.conf",
     ];
 
@@ -347,37 +324,26 @@ mod soak {
         let cluster = Unmanaged::start(Layout::RPM, 3)?;
         cluster.etcdctl("put key value")?;
         let replace = |cluster: &Unmanaged| {
-            (1..)
-                .zip(ODD_CERTIFICATES)
-                .try_for_each(|(number, script)| {
-                    cluster
-                        .run(
-                            number,
-                            &format!("tls=/etc/pki/etcd; {script}; systemctl restart etcd"),
-                        )
-                        .map(drop)
-                })
+            (1..).zip(ODD_CERTIFICATES).try_for_each(|(number, script)| {
+                cluster
+                    .run(number, &format!("tls=/etc/pki/etcd; {script}; systemctl restart etcd"))
+                    .map(drop)
+            })
         };
         replace(&cluster)?;
         let adopted = Adopted::new(cluster, &["resource \"etcd_cluster\""])?;
         let cluster = &adopted.cluster;
         cluster.site.write("schedule.tf", SCHEDULE)?;
         apply(cluster)?;
-        let back_up = |number| {
-            cluster.run(
-                number,
-                "/opt/etcd-node/current/etcd-node backup local --now",
-            )
-        };
+        let back_up =
+            |number| cluster.run(number, "/opt/etcd-node/current/etcd-node backup local --now");
         // The previous tool renews the certificates, and no apply has copied them yet.
         replace(cluster)?;
         back_up(1)?;
         adopted.add(CONVERGE)?;
         apply(cluster)?;
         assert_eq!(
-            cluster
-                .etcdctl("--insecure-skip-tls-verify get key --print-value-only")?
-                .trim(),
+            cluster.etcdctl("--insecure-skip-tls-verify get key --print-value-only")?.trim(),
             "value"
         );
         // A host also verifies the members on other hosts.
@@ -394,13 +360,11 @@ mod soak {
         let cluster = Unmanaged::start(Layout::RPM, 1)?;
         cluster.run(
             1,
-            "cd /etc/pki/etcd; openssl req -x509 -newkey rsa:1024 -nodes -subj /CN=server -keyout server.key -out server.crt
+            "cd /etc/pki/etcd; openssl req -x509 -newkey rsa:1024 -nodes -subj /CN=server -keyout \
+             server.key -out server.crt
              systemctl restart etcd",
         )?;
-        let expected = [
-            "RSA keys need at least 2048 bits",
-            "Migrate with a snapshot",
-        ];
+        let expected = ["RSA keys need at least 2048 bits", "Migrate with a snapshot"];
         expect_refusal(&cluster, &expected)?;
         expect_all(&cluster.discover()?, &expected);
         cluster.site.down()

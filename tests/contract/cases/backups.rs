@@ -29,34 +29,30 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
         let reply = call!(site, 2 => run_backup_schedule(RunBackupScheduleRequest {
             owner: "etcd_backup_schedule/k8s", schedule,
         }));
-        out.show(situation, &reply, |found| {
-            found.location.starts_with("s3://")
-        });
+        out.show(situation, &reply, |found| found.location.starts_with("s3://"));
     }
-    for (situation, in_bucket) in [
-        ("the bucket", true),
-        ("a directory that the schedule lacks", false),
-    ] {
-        let reply = call!(site, 3 => list_backups(ListBackupsRequest { schedule: "k8s", in_bucket, limit: 1_u32 }));
+    for (situation, in_bucket) in
+        [("the bucket", true), ("a directory that the schedule lacks", false)]
+    {
+        let reply = call!(
+            site, 3 => list_backups(ListBackupsRequest { schedule: "k8s", in_bucket, limit: 1_u32 })
+        );
         out.show(situation, &reply, |found| (found.count, found.latest.len()));
     }
     let job: Job =
         serde_json::from_str(&site.read(1, "/etc/etcd-node/backup-k8s.json").await).expect("a job");
-    for (situation, cluster_id) in [
-        ("its cluster", job.cluster_id.as_str()),
-        ("another cluster", "other"),
-    ] {
+    for (situation, cluster_id) in
+        [("its cluster", job.cluster_id.as_str()), ("another cluster", "other")]
+    {
         let reply = call!(site, 1 => save_access(SaveAccessRequest { cluster_id }));
         out.show(situation, &reply, |found| found.schedules);
     }
     for (situation, data_path) in [("with data: enabled", data(1)), ("without data", data(2))] {
-        let reply = call!(site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd/none" }));
+        let reply = call!(
+            site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd/none" })
+        );
         out.show(situation, &reply, |found| {
-            found
-                .rules
-                .iter()
-                .map(|text| Some(Rules::parse(text)?.is_enabled))
-                .collect::<Vec<_>>()
+            found.rules.iter().map(|text| Some(Rules::parse(text)?.is_enabled)).collect::<Vec<_>>()
         });
     }
     let mut job: Json =
@@ -66,10 +62,7 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
     let reply = call!(site, 1 => back_up(BackUpRequest { job: job.to_string() }));
     out.show("the directory and the version", &reply, |found| {
         let manifest: Manifest = serde_json::from_str(&found.manifest).expect("a manifest");
-        (
-            found.path.starts_with("/var/backups/etcd/k8s/"),
-            manifest.etcd_version == site.version,
-        )
+        (found.path.starts_with("/var/backups/etcd/k8s/"), manifest.etcd_version == site.version)
     });
 }
 
@@ -81,18 +74,10 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
         configuration_file: "/etc/etcd/etcd-k8s-1-conf.yaml".to_owned(),
     };
     let helper = site.helper(1).await;
-    let reply = Reply::of(
-        "read_snapshot",
-        helper.client().read_snapshot(source.clone()).await,
-    );
+    let reply = Reply::of("read_snapshot", helper.client().read_snapshot(source.clone()).await);
     out.note("from a healthy member", &reply);
     let (mut parts, mut snapshot, mut revision) = (reply.ok(), Vec::new(), 0);
-    while let Some(part) = parts
-        .message()
-        .await
-        .expect("a part")
-        .and_then(|message| message.part)
-    {
+    while let Some(part) = parts.message().await.expect("a part").and_then(|message| message.part) {
         match part {
             Part::Source(source) => revision = source.revision,
             Part::Chunk(chunk) => snapshot.extend(chunk),
@@ -109,23 +94,19 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
         binary: site.etcdutl(),
         sha256: String::new(),
     };
-    let other = StageHeader {
-        sha256: "0".repeat(64),
-        ..header.clone()
-    };
+    let other = StageHeader { sha256: "0".repeat(64), ..header.clone() };
     for (situation, header, bytes) in [
         ("truncated", &header, &snapshot[..snapshot.len() - 1]),
         ("with another checksum", &other, &snapshot),
         ("intact, with authentication", &header, &snapshot),
     ] {
-        let reply = Reply::of_stream(
-            "stage_snapshot",
-            helper.stage_snapshot(header.clone(), bytes).await,
-        );
+        let reply =
+            Reply::of_stream("stage_snapshot", helper.stage_snapshot(header.clone(), bytes).await);
         out.show(situation, &reply, |found| found.has_authentication);
     }
     let reply = call!(site, 1 => restore_data(RestoreDataRequest {
-        owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path, binary: site.etcdutl(), user: USER,
+        owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path,
+        binary: site.etcdutl(), user: USER,
         group: "etcd",
     }));
     out.note("under a running member", &reply);
@@ -144,18 +125,23 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
         header: header.clone(), url: format!("{}/missing", site.bucket), file_key: [0; 16],
     }));
     out.note("a missing object", &reply);
-    let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest { source, header: header.clone(), former: "/var/lib/etcd/probe" }));
-    out.show("from a healthy member", &reply, |found| {
-        change(found.outcome)
-    });
+    let reply = call!(
+        site,
+        1 => keep_snapshot(
+            KeepSnapshotRequest { source, header: header.clone(), former: "/var/lib/etcd/probe" }
+        )
+    );
+    out.show("from a healthy member", &reply, |found| change(found.outcome));
 
-    let reply = call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: local(1), action: Action::CreateRole, role: "later" }));
+    let reply = call!(
+        site,
+        1 => change_rbac(
+            ChangeRbacRequest { etcd: local(1), action: Action::CreateRole, role: "later" }
+        )
+    );
     out.note("a role that the snapshot lacks", &reply);
     Taken {
-        header: StageHeader {
-            path: "/var/lib/etcd/restored.db".to_owned(),
-            ..header
-        },
+        header: StageHeader { path: "/var/lib/etcd/restored.db".to_owned(), ..header },
         snapshot,
         revision,
     }
@@ -163,52 +149,43 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
 
 /// Restores member 1 as a cluster of its own, after the others are lost.
 pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken) {
-    let Taken {
-        header,
-        snapshot,
-        revision,
-    } = taken;
+    let Taken { header, snapshot, revision } = taken;
     Reply::of_stream(
         "stage_snapshot",
-        site.helper(1)
-            .await
-            .stage_snapshot(header.clone(), &snapshot[..])
-            .await,
+        site.helper(1).await.stage_snapshot(header.clone(), &snapshot[..]).await,
     )
     .ok();
     site.control(1, Verb::Stop).await.ok();
-    call!(site, 1 => set_data_aside(SetDataAsideRequest { owner: CLUSTER, path: data(1), unit: unit(1) })).ok();
-    call!(site, 1 => ensure(EnsureRequest { owner: CLUSTER, id: &header.id, items: [data_directory(1)] })).ok();
+    call!(
+        site,
+        1 => set_data_aside(SetDataAsideRequest { owner: CLUSTER, path: data(1), unit: unit(1) })
+    )
+    .ok();
+    call!(
+        site,
+        1 => ensure(EnsureRequest { owner: CLUSTER, id: &header.id, items: [data_directory(1)] })
+    )
+    .ok();
     let url = format!("https://{}:2380", site.hosts[0].host);
     for situation in ["without data", "again"] {
         let reply = call!(site, 1 => restore_data(RestoreDataRequest {
-            owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path, binary: site.etcdutl(), user: USER, group: "etcd",
-            member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored", peer_url: &url, revision_bump: 1000,
+            owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path,
+            binary: site.etcdutl(), user: USER, group: "etcd",
+            member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored",
+            peer_url: &url, revision_bump: 1000,
         }));
         out.show(situation, &reply, |found| change(found.outcome));
     }
     site.control(1, Verb::Start).await.ok();
-    let reply = until(
-        async || site.member(1, local(1)).await,
-        |found| found.linearizable,
-    )
-    .await;
+    let reply = until(async || site.member(1, local(1)).await, |found| found.linearizable).await;
     out.show(
         "restored: members, a raised revision",
         &reply,
         // etcdutl takes a database without keys for revision 0, where etcd reports 1.
-        |found| {
-            (
-                found.members.len(),
-                (999..=1000).contains(&(found.revision - revision)),
-            )
-        },
+        |found| (found.members.len(), (999..=1000).contains(&(found.revision - revision))),
     );
     let reply = call!(site, 1 => read_rbac(ReadRbacRequest { etcd: local(1) }));
     out.show("restored: enabled, the later role", &reply, |found| {
-        (
-            found.is_enabled,
-            found.roles.iter().any(|role| role.name == "later"),
-        )
+        (found.is_enabled, found.roles.iter().any(|role| role.name == "later"))
     });
 }

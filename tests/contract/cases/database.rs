@@ -14,24 +14,18 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
 async fn rules(site: &Site<'_>, out: &mut Transcript) {
     for (situation, query) in [("as root", local(1)), ("as another user", as_probe())] {
         let reply = site.member(1, query.clone()).await;
-        out.show(
-            &format!("{situation}: healthy, denied, authentication"),
-            &reply,
-            |found| {
-                (
-                    found.linearizable,
-                    !found.denied.is_empty(),
-                    found.is_authentication_on,
+        out.show(&format!("{situation}: healthy, denied, authentication"), &reply, |found| {
+            (found.linearizable, !found.denied.is_empty(), found.is_authentication_on)
+        });
+        out.note(situation, &call!(site, 1 => read_rbac(ReadRbacRequest { etcd: query.clone() })));
+        out.note(
+            situation,
+            &call!(
+                site,
+                1 => change_rbac(
+                    ChangeRbacRequest { etcd: query, action: Action::CreateRole, role: "app" }
                 )
-            },
-        );
-        out.note(
-            situation,
-            &call!(site, 1 => read_rbac(ReadRbacRequest { etcd: query.clone() })),
-        );
-        out.note(
-            situation,
-            &call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: query, action: Action::CreateRole, role: "app" })),
+            ),
         );
     }
     for (action, user, role) in [
@@ -50,11 +44,11 @@ async fn rules(site: &Site<'_>, out: &mut Transcript) {
         (Action::Disable, "", ""),
         (Action::Enable, "", ""),
     ] {
-        let permission = EtcdPermission {
-            key: b"/app".to_vec(),
-            ..EtcdPermission::default()
-        };
-        let reply = call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: local(1), action, user, role, permission }));
+        let permission = EtcdPermission { key: b"/app".to_vec(), ..EtcdPermission::default() };
+        let reply = call!(
+            site,
+            1 => change_rbac(ChangeRbacRequest { etcd: local(1), action, user, role, permission })
+        );
         out.note(&format!("{action:?} {user:?} {role:?}"), &reply);
         out.show(
             "enabled, roles of the user, permissions of the role",
@@ -89,16 +83,9 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
         .await
     };
     (site.fill_database)();
-    let full = until(
-        async || site.member(1, local(1)).await,
-        |found| !found.alarms.is_empty(),
-    )
-    .await;
-    out.show(
-        "a full database: alarm, history, large, healthy",
-        &full,
-        space,
-    );
+    let full =
+        until(async || site.member(1, local(1)).await, |found| !found.alarms.is_empty()).await;
+    out.show("a full database: alarm, history, large, healthy", &full, space);
     for situation in ["with history", "again"] {
         out.show(
             situation,
@@ -106,11 +93,7 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
             |found| change(found.outcome),
         );
     }
-    out.show(
-        "after the compaction",
-        &site.member(1, local(1)).await,
-        space,
-    );
+    out.show("after the compaction", &site.member(1, local(1)).await, space);
     // Only the member that received the compaction has finished it for certain.
     for host in [2, 3] {
         until(
@@ -131,11 +114,9 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
         (1, Work::Disarm),
         (1, Work::DisarmCorrupt),
     ] {
-        out.show(
-            &format!("{work:?} on member {host}"),
-            &maintain(host, work).await,
-            |found| change(found.outcome),
-        );
+        out.show(&format!("{work:?} on member {host}"), &maintain(host, work).await, |found| {
+            change(found.outcome)
+        });
     }
     out.show("after that", &site.member(1, local(1)).await, space);
     let reply = call!(site, 1 => find_v2_content(FindV2ContentRequest {

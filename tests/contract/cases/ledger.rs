@@ -16,9 +16,7 @@ pub(super) fn file(path: &str, user: &str, content: &str) -> Item {
         content: content.into(),
         ..File::default()
     };
-    Item {
-        item: Some(item::Item::File(file)),
-    }
+    Item { item: Some(item::Item::File(file)) }
 }
 
 pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
@@ -33,10 +31,7 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
         out.show(situation, &reply, |found| found.was_held);
     }
     for (situation, token) in [("with another token", "b"), ("by the holder", "a")] {
-        out.note(
-            situation,
-            &call!(site, 2 => unlock(UnlockRequest { name: PROBE, token })),
-        );
+        out.note(situation, &call!(site, 2 => unlock(UnlockRequest { name: PROBE, token })));
         out.note(
             "after that",
             &call!(site, 2 => lock(LockRequest { name: PROBE, holder: "a test", token: "c" })),
@@ -44,20 +39,10 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
     }
     call!(site, 2 => unlock(UnlockRequest { name: CLUSTER, token: "b" })).ok();
 
-    let entry = JournalEntry {
-        owner: PROBE.to_owned(),
-        id: ID.to_owned(),
-        ..JournalEntry::default()
-    };
-    out.note(
-        "new",
-        &call!(site, 2 => write_journal(WriteJournalRequest { entry })),
-    );
-    for (situation, id) in [
-        ("with another ID", OTHER_ID),
-        ("written", ID),
-        ("again", ID),
-    ] {
+    let entry =
+        JournalEntry { owner: PROBE.to_owned(), id: ID.to_owned(), ..JournalEntry::default() };
+    out.note("new", &call!(site, 2 => write_journal(WriteJournalRequest { entry })));
+    for (situation, id) in [("with another ID", OTHER_ID), ("written", ID), ("again", ID)] {
         let reply = call!(site, 2 => clear_journal(ClearJournalRequest { owner: PROBE, id }));
         out.show(situation, &reply, |found| change(found.outcome));
     }
@@ -68,7 +53,9 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
         ("with another ID", OTHER_ID, "root"),
         ("for a missing user", ID, "missing"),
     ] {
-        let reply = call!(site, 2 => ensure(EnsureRequest { owner: PROBE, id, items: [file(PATH, user, "text")] }));
+        let reply = call!(
+            site, 2 => ensure(EnsureRequest { owner: PROBE, id, items: [file(PATH, user, "text")] })
+        );
         out.show(situation, &reply, |found| change(found.outcomes[0]));
     }
     let header = InstallHeader {
@@ -84,18 +71,11 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
         only_if_present: true,
         ..InstallHeader::default()
     };
-    let reply = Reply::of_stream(
-        "install",
-        site.helper(2).await.install(header, &[][..]).await,
-    );
-    out.show("a missing release without its archive", &reply, |found| {
-        found.binaries.len()
+    let reply = Reply::of_stream("install", site.helper(2).await.install(header, &[][..]).await);
+    out.show("a missing release without its archive", &reply, |found| found.binaries.len());
+    out.show("starting a running member", &site.control(2, Verb::Start).await, |found| {
+        change(found.outcome)
     });
-    out.show(
-        "starting a running member",
-        &site.control(2, Verb::Start).await,
-        |found| change(found.outcome),
-    );
     let reply =
         call!(site, 2 => retire_job(RetireJobRequest { owner: CLUSTER, job: "etcd-backup.timer" }));
     out.show("a missing job", &reply, |found| change(found.outcome));
@@ -104,25 +84,16 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
     }));
     out.note("without data", &reply);
 
-    for (situation, id) in [
-        ("with another ID", OTHER_ID),
-        ("beside other resources", ID),
-        ("again", ID),
-    ] {
+    for (situation, id) in
+        [("with another ID", OTHER_ID), ("beside other resources", ID), ("again", ID)]
+    {
         let reply = call!(site, 2 => remove(RemoveRequest { owner: PROBE, id }));
         out.show(situation, &reply, |found| change(found.outcome));
-        let query = FileQuery {
-            path: PATH.to_owned(),
-            content: true,
-        };
+        let query = FileQuery { path: PATH.to_owned(), content: true };
         let reply =
             call!(site, 2 => observe(ObserveRequest { files: [query], whole_ledger: true }));
         out.show("its file, and the number of resources", &reply, |found| {
-            (
-                found.files[0].content.clone(),
-                found.files[0].owner.clone(),
-                found.owners.len(),
-            )
+            (found.files[0].content.clone(), found.files[0].owner.clone(), found.owners.len())
         });
     }
 }

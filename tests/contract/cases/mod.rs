@@ -1,14 +1,25 @@
-//! Calls to the helper, written once for real hosts and for the model. Both must produce `transcript.txt`.
+//! Calls to the helper, written once for real hosts and for the model. Both must produce
+//! `transcript.txt`.
 //!
-//! Hosts 1 to 3 have the members of a cluster with authentication and a backup schedule, and host 1 has its CA. Host 4 is empty.
+//! Hosts 1 to 3 have the members of a cluster with authentication and a backup schedule, and host 1
+//! has its CA. Host 4 is empty.
 
 /// Makes a unary call on a host. The fields that are not given have their defaults.
 macro_rules! call {
     (@value $field:ident) => { $field };
     (@value $field:ident $value:expr) => { $value };
-    ($site:expr, $host:expr => $method:ident($request:ident { $($field:ident $(: $value:expr)?),* $(,)? })) => {{
-        #[allow(clippy::needless_update, clippy::useless_conversion, reason = "only some calls need them")]
-        let request = host::proto::$request { $($field: call!(@value $field $($value)?).into(),)* ..Default::default() };
+    (
+        $site:expr,
+        $host:expr => $method:ident($request:ident { $($field:ident $(: $value:expr)?),* $(,)? })
+    ) => {{
+        #[allow(
+            clippy::needless_update,
+            clippy::useless_conversion,
+            reason = "only some calls need them"
+        )]
+        let request = host::proto::$request {
+            $($field: call!(@value $field $($value)?).into(),)* ..Default::default()
+        };
         let mut client = $site.helper($host).await.client();
         let result = Box::pin(client.$method(request)).await;
         $crate::cases::Reply::of(stringify!($method), result)
@@ -48,20 +59,12 @@ const RECIPIENT: &str = "age10usckal2ulglp66epr4ur08fwwqwn07u3pwmzkdzyc7hs2la3ez
 pub(crate) fn resources(version: &str, hosts: &[Target], s3: &Json) -> [(&'static str, Json); 4] {
     let nodes = |count: usize| {
         (1..=count)
-            .map(|number| {
-                (
-                    number.to_string(),
-                    json!({ "host": hosts[number - 1].host }),
-                )
-            })
+            .map(|number| (number.to_string(), json!({ "host": hosts[number - 1].host })))
             .collect::<Json>()
     };
     let handle = "${etcd_cluster.k8s.cluster}";
     [
-        (
-            "etcd_step_ca.main",
-            json!({ "name": "main", "nodes": nodes(1), "active_node": "1" }),
-        ),
+        ("etcd_step_ca.main", json!({ "name": "main", "nodes": nodes(1), "active_node": "1" })),
         (
             "etcd_cluster.k8s",
             json!({
@@ -90,13 +93,10 @@ pub(crate) fn resources(version: &str, hosts: &[Target], s3: &Json) -> [(&'stati
 
 /// Fails with the lines that differ from [`EXPECTED`].
 pub(crate) fn compare(transcript: &str) {
-    let pairs = EXPECTED
-        .lines()
-        .zip(transcript.lines())
-        .filter(|(expected, found)| expected != found);
-    let differences: Vec<String> = pairs
-        .map(|(expected, found)| format!("- {expected}\n+ {found}"))
-        .collect();
+    let pairs =
+        EXPECTED.lines().zip(transcript.lines()).filter(|(expected, found)| expected != found);
+    let differences: Vec<String> =
+        pairs.map(|(expected, found)| format!("- {expected}\n+ {found}")).collect();
     assert!(differences.is_empty(), "\n{}", differences.join("\n"));
     assert_eq!(EXPECTED, transcript);
 }
@@ -138,24 +138,15 @@ impl<T> Reply<T> {
         Self::new(
             method,
             result.map_err(|error| {
-                error
-                    .failure()
-                    .unwrap_or_else(|| panic!("{method}: {error}"))
-                    .clone()
+                error.failure().unwrap_or_else(|| panic!("{method}: {error}")).clone()
             }),
         )
     }
 
-    #[expect(
-        clippy::print_stdout,
-        reason = "the messages differ, but they explain a failed test"
-    )]
+    #[expect(clippy::print_stdout, reason = "the messages differ, but they explain a failed test")]
     fn new(method: &'static str, result: Result<T, host::Failure>) -> Self {
         let result = result.inspect_err(|failure| println!("{method}: {}", failure.message));
-        Self {
-            method,
-            result: result.map_err(|failure| failure.kind()),
-        }
+        Self { method, result: result.map_err(|failure| failure.kind()) }
     }
 
     /// For a call that later cases depend on.
@@ -177,8 +168,7 @@ impl Transcript {
         shown: impl FnOnce(&T) -> D,
     ) {
         let result = format!("{:?}", reply.result.as_ref().map(shown));
-        self.0
-            .extend([reply.method, ", ", situation, ": ", &result, "\n"]);
+        self.0.extend([reply.method, ", ", situation, ": ", &result, "\n"]);
     }
 
     /// Records only whether the call has succeeded.
@@ -189,11 +179,7 @@ impl Transcript {
 
 /// The provider treats an addition and an update alike.
 fn change(outcome: i32) -> &'static str {
-    if outcome == i32::from(Outcome::NotNeeded) {
-        "not needed"
-    } else {
-        "changed"
-    }
+    if outcome == i32::from(Outcome::NotNeeded) { "not needed" } else { "changed" }
 }
 
 /// Repeats a call until its result satisfies `is_done`, for at most two minutes.
@@ -201,10 +187,7 @@ async fn until<T>(call: impl AsyncFn() -> Reply<T>, is_done: impl Fn(&T) -> bool
     let deadline = Instant::now() + Duration::from_mins(2);
     loop {
         let reply = call().await;
-        if reply
-            .result
-            .as_ref()
-            .map_or_else(|kind| *kind != Kind::NotYet, &is_done)
+        if reply.result.as_ref().map_or_else(|kind| *kind != Kind::NotYet, &is_done)
             || Instant::now() > deadline
         {
             return reply;
@@ -251,10 +234,7 @@ impl Site<'_> {
     }
 
     async fn helper(&self, host: usize) -> Node {
-        self.pool
-            .node(&self.hosts[host - 1])
-            .await
-            .expect("a helper")
+        self.pool.node(&self.hosts[host - 1]).await.expect("a helper")
     }
 
     fn etcdutl(&self) -> String {
@@ -272,17 +252,11 @@ impl Site<'_> {
     async fn member(&self, host: usize, query: EtcdQuery) -> Reply<EtcdFact> {
         let Reply { method, result } =
             call!(self, host => observe(ObserveRequest { etcd: [query] }));
-        Reply {
-            method,
-            result: result.map(|mut facts| facts.etcd.remove(0)),
-        }
+        Reply { method, result: result.map(|mut facts| facts.etcd.remove(0)) }
     }
 
     async fn read(&self, host: usize, path: &str) -> String {
-        let query = host::proto::FileQuery {
-            path: path.to_owned(),
-            content: true,
-        };
+        let query = host::proto::FileQuery { path: path.to_owned(), content: true };
         call!(self, host => observe(ObserveRequest { files: [query] }))
             .ok()
             .files

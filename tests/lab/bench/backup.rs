@@ -23,8 +23,8 @@ pub(super) const SNAPSHOT_COUNT: u32 = 500;
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 pub(super) const HELPER: &str = "/opt/etcd-node/current/etcd-node";
-/// After the fill, each member holds all values in its in-memory Raft log. Three such heaps on one machine would leave
-/// too little page cache for a restore or its baselines.
+/// After the fill, each member holds all values in its in-memory Raft log. Three such heaps on one
+/// machine would leave too little page cache for a restore or its baselines.
 pub(super) const FREE_MEMORY: &str = "systemctl restart 'etcd-first-?.service'";
 /// The baseline: the manual procedure, without the provider and without encryption.
 const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
@@ -33,7 +33,8 @@ $CURL --upload-file /root/plain.db $URL/plain.db
 rm /root/plain.db";
 /// Prints the duration of each of 200 writes, in milliseconds.
 const WRITE: &str = "for number in $(seq 200); do
-  started=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - started) / 1000000))
+  started=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - \
+                     started) / 1000000))
 done";
 
 /// Runs the benchmark on dedicated hosts.
@@ -104,16 +105,11 @@ pub(super) fn measure(
         disk::settle();
         let (seconds, peak) = memory::watched(&helper, || cluster.apply("a restore", &[trigger]));
         let seconds = seconds?;
-        restore::on_all(hosts, &bucket, |_| {
-            "rm -rf /var/lib/etcd/deleted/*".to_owned()
-        })?;
+        restore::on_all(hosts, &bucket, |_| "rm -rf /var/lib/etcd/deleted/*".to_owned())?;
         Ok::<_, Error>((seconds, peak))
     };
     let (seconds, peak) = in_place("-var=restore=in place")?;
-    let baseline = (
-        "curl and etcdutl on the 3 hosts at once, with no member started",
-        plain,
-    );
+    let baseline = ("curl and etcdutl on the 3 hosts at once, with no member started", plain);
     let what = "Restore of 2 GB in place";
     figures.seconds(what, Goal::None, seconds, Some(baseline));
     let baseline = (
@@ -136,16 +132,8 @@ pub(super) fn measure(
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
     let (restored, outage) = restore::outage(host, &bucket, || in_place("-var=restore=compressed"));
     let (seconds, peak) = restored?;
-    let baseline = (
-        "starting the members on the restored data",
-        restore::start(hosts, &bucket)?,
-    );
-    figures.seconds(
-        "Outage in a restore of 2 GB",
-        Goal::Ratio(1.3),
-        outage,
-        Some(baseline),
-    );
+    let baseline = ("starting the members on the restored data", restore::start(hosts, &bucket)?);
+    figures.seconds("Outage in a restore of 2 GB", Goal::Ratio(1.3), outage, Some(baseline));
     figures.seconds("Restore of that backup in place", Goal::None, seconds, None);
     let what = "Resident memory of a helper in that restore with zstd";
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
@@ -155,9 +143,7 @@ pub(super) fn measure(
 /// Deletes all backups of the cluster.
 pub(super) fn discard(bucket: &Bucket) -> Result<(), Error> {
     let path = bucket.path("first");
-    bucket
-        .discard("first")
-        .map_err(|source| Error::File { path, source })
+    bucket.discard("first").map_err(|source| Error::File { path, source })
 }
 
 /// The variable `bucket` of `clusters.tf`.
@@ -172,21 +158,19 @@ pub(super) fn variable(bucket: &Bucket, [identity, recipient]: &[String; 2]) -> 
     })
 }
 
-/// The commands that grow a cluster from one number of values to another. Each value is 1 MB of random bytes.
+/// The commands that grow a cluster from one number of values to another. Each value is 1 MB of
+/// random bytes.
 pub(super) fn fill(from: u32, to: u32) -> String {
     format!(
-        "seq {} {to} | xargs -P 4 -I% sh -c 'head -c 1000000 /dev/urandom | etcdctl --command-timeout=60s put large/% > /dev/null'",
+        "seq {} {to} | xargs -P 4 -I% sh -c 'head -c 1000000 /dev/urandom | etcdctl \
+         --command-timeout=60s put large/% > /dev/null'",
         from + 1
     )
 }
 
 /// Times a backup, in seconds.
 pub(super) fn take(host: &Host) -> Result<f64, Error> {
-    timed(|| {
-        Ok(host
-            .root_text(&[HELPER, "backup", "first", "--now"])
-            .map(drop)?)
-    })
+    timed(|| Ok(host.root_text(&[HELPER, "backup", "first", "--now"]).map(drop)?))
 }
 
 /// A new age identity and its recipient.
@@ -218,10 +202,11 @@ pub(super) fn helper(host: &Host) -> Result<PathBuf, Error> {
 pub(super) fn shell(host: &Host, bucket: &Bucket, commands: &str) -> Result<String, Error> {
     let text = format!(
         "set -e\nexport PATH=$PATH:/opt/bin:$(echo /opt/etcd/3*) URL={}/{}\n\
-         export CURL=\"curl --fail --silent --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD\"\n\
-         export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/etc/etcd/ssl/main-root_ca.crt\n\
-         export ETCDCTL_CERT=$(echo /etc/etcd/ssl/*-client.crt) ETCDCTL_KEY=$(echo /etc/etcd/ssl/*-client.key)\n\
-         {commands}",
+         export CURL=\"curl --fail --silent --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 -H \
+         x-amz-content-sha256:UNSIGNED-PAYLOAD\"\nexport ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 \
+         ETCDCTL_CACERT=/etc/etcd/ssl/main-root_ca.crt\n\
+         export ETCDCTL_CERT=$(echo /etc/etcd/ssl/*-client.crt) ETCDCTL_KEY=$(echo \
+         /etc/etcd/ssl/*-client.key)\n{commands}",
         bucket.endpoint(),
         bucket.name(),
         bucket::KEY,

@@ -30,31 +30,19 @@ pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
     let what = "an SSH login";
     let mut ssh = lab.hosts()[0].ssh();
     ssh.arg("true");
-    timed(|| {
-        command::output(&mut ssh)
-            .map(drop)
-            .map_err(|source| Error::Measure { what, source })
-    })
+    timed(|| command::output(&mut ssh).map(drop).map_err(|source| Error::Measure { what, source }))
 }
 
-/// Seconds of copying and unpacking the archives on all hosts at once: etcd and step to each, and step-ca to the first.
+/// Seconds of copying and unpacking the archives on all hosts at once: etcd and step to each, and
+/// step-ca to the first.
 pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     let what = "a copy of the archives";
     let path = |program: Program| {
-        let release = archives
-            .join(&program.name)
-            .join(format!("v{}", program.version));
-        release.join(archive_name(
-            &program.name,
-            &program.version,
-            program.architecture,
-        ))
+        let release = archives.join(&program.name).join(format!("v{}", program.version));
+        release.join(archive_name(&program.name, &program.version, program.architecture))
     };
-    let (etcd, step, step_ca) = (
-        path(etcd()?),
-        path(Program::newest("step")?),
-        path(Program::newest("step-ca")?),
-    );
+    let (etcd, step, step_ca) =
+        (path(etcd()?), path(Program::newest("step")?), path(Program::newest("step-ca")?));
     let (common, step_ca) = (&[etcd, step], &step_ca);
     timed(|| {
         let results: Vec<Result<(), Error>> = thread::scope(|scope| {
@@ -83,17 +71,14 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
                     })
                 })
                 .collect();
-            copies
-                .into_iter()
-                .map(|copy| copy.join().expect("a copy does not panic"))
-                .collect()
+            copies.into_iter().map(|copy| copy.join().expect("a copy does not panic")).collect()
         });
         results.into_iter().collect()
     })
 }
 
-/// Seconds from the start of three members, without TLS, until a write succeeds. That includes their first election,
-/// with the provider's default timeouts.
+/// Seconds from the start of three members, without TLS, until a write succeeds. That includes
+/// their first election, with the provider's default timeouts.
 pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
     let binaries = etcd()?.ensure(home)?;
@@ -147,10 +132,7 @@ pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
             }
             thread::sleep(POLL_INTERVAL);
         }
-        Err(Error::TooLong {
-            what,
-            deadline: HEALTHY_WITHIN,
-        })
+        Err(Error::TooLong { what, deadline: HEALTHY_WITHIN })
     })?;
     for host in lab.hosts() {
         host.root_text(&["systemctl", "stop", "baseline"])?;
@@ -172,9 +154,5 @@ pub(super) fn plan_of_nothing(
     fs::write(&path, "").map_err(|source| Error::File { path, source })?;
     let mut tofu = provider.command(home, Cli::Tofu, &directory)?;
     tofu.args(["plan", "-input=false"]);
-    timed(|| {
-        command::output(&mut tofu)
-            .map(drop)
-            .map_err(|source| Error::Measure { what, source })
-    })
+    timed(|| command::output(&mut tofu).map(drop).map_err(|source| Error::Measure { what, source }))
 }

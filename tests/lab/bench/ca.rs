@@ -28,23 +28,14 @@ pub(super) fn measure(
     let lab = place::lab(home, 5)?;
     let hosts = lab.hosts();
     let variables = place::variables(hosts, archives);
-    let place = place::Place::new(
-        home,
-        provider,
-        lab.directory().join("ca"),
-        "clusters.tf",
-        &variables,
-    )?;
+    let place =
+        place::Place::new(home, provider, lab.directory().join("ca"), "clusters.tf", &variables)?;
     let [identity, recipient] = backup::key(home)?;
     let expected = json!({ "ca_nodes": ["4"], "active_node": "4", "ca_recipient": recipient });
     place.apply("a CA with a backup", &[&format!("-var=desired={expected}")])?;
     let renew = || Ok(hosts[0].root_text(&["sh", "-ec", RENEW]).map(drop)?);
     let what = "Renewal of a certificate on its host";
-    figures.add(
-        (what, "ms", timed(renew)? * 1000.0 / 10.0),
-        Goal::None,
-        None,
-    );
+    figures.add((what, "ms", timed(renew)? * 1000.0 / 10.0), Goal::None, None);
 
     let what = "Restore of the CA on a clean host, while its former host is dead";
     let mut unpack = Command::new("sh");
@@ -54,9 +45,7 @@ pub(super) fn measure(
         .arg(identity)
         .args([hosts[3].root_directory(), hosts[4].root_directory()]);
     let unpacked = timed(|| {
-        command::output(&mut unpack)
-            .map(drop)
-            .map_err(|source| Error::Measure { what, source })
+        command::output(&mut unpack).map(drop).map_err(|source| Error::Measure { what, source })
     })?;
     hosts[3].kill()?;
     place.tofu(what, &["state", "rm", "etcd_backup_schedule.ca"])?;

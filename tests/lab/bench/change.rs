@@ -32,37 +32,15 @@ pub(super) fn measure(
     place.apply("a cluster", &[&with("version", json!("3.5.21"))])?;
     let restarts = timed(|| {
         for host in &lab.hosts()[..3] {
-            host.root_text(&[
-                "systemctl",
-                "restart",
-                &format!("etcd-first-{}", host.name()),
-            ])?;
+            host.root_text(&["systemctl", "restart", &format!("etcd-first-{}", host.name())])?;
         }
         Ok(())
     })?;
-    let restarts = Some((
-        "systemctl restart of 3 members, one after the other",
-        restarts,
-    ));
+    let restarts = Some(("systemctl restart of 3 members, one after the other", restarts));
     for (what, baseline, name, value) in [
-        (
-            "Upgrade of 3 members within a minor version",
-            restarts,
-            "version",
-            json!("3.5.35"),
-        ),
-        (
-            "An option rolled through 3 members",
-            restarts,
-            "snapshot_count",
-            json!(20_000),
-        ),
-        (
-            "Grow by one member on a clean host",
-            None,
-            "members",
-            json!(4),
-        ),
+        ("Upgrade of 3 members within a minor version", restarts, "version", json!("3.5.35")),
+        ("An option rolled through 3 members", restarts, "snapshot_count", json!(20_000)),
+        ("Grow by one member on a clean host", None, "members", json!(4)),
         ("Shrink by one member", None, "members", json!(3)),
         (
             "Reissuing three certificates on 3 hosts, the whole apply",
@@ -71,38 +49,21 @@ pub(super) fn measure(
             json!("now"),
         ),
         ("Failover of the CA", None, "active_node", json!("2")),
-        (
-            "19 more clusters on the same 3 hosts",
-            None,
-            "more_clusters",
-            json!(19),
-        ),
+        ("19 more clusters on the same 3 hosts", None, "more_clusters", json!(19)),
     ] {
         let seconds = place.apply(what, &[&with(name, value)])?;
         figures.seconds(what, Goal::None, seconds, baseline);
     }
-    let (what, twenty) = (
-        "Plan without change of 20 clusters",
-        with("more_clusters", json!(19)),
-    );
+    let (what, twenty) = ("Plan without change of 20 clusters", with("more_clusters", json!(19)));
     let unread = (
         "the same with -refresh=false, beside 60 members",
         place.plan(what, &[&twenty, "-refresh=false"])?,
     );
-    figures.seconds(
-        what,
-        Goal::None,
-        place.plan(what, &[&twenty])?,
-        Some(unread),
-    );
-    // The first refresh also closes the journals, and systemd looks up the state of every unit file again after a reload.
+    figures.seconds(what, Goal::None, place.plan(what, &[&twenty])?, Some(unread));
+    // The first refresh also closes the journals, and systemd looks up the state of every unit file
+    // again after a reload.
     let what = "The same plan, repeated";
-    figures.seconds(
-        what,
-        Goal::Ratio(2.0),
-        place.plan(what, &[&twenty])?,
-        Some(unread),
-    );
+    figures.seconds(what, Goal::Ratio(2.0), place.plan(what, &[&twenty])?, Some(unread));
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
     figures.seconds(what, Goal::None, seconds, None);

@@ -14,10 +14,8 @@ use crate::provider::Provider;
 const HOSTS: usize = 3;
 /// The cookie that go-plugin passes to a provider to show that it was started by a CLI (`Handshake`
 /// in both CLIs' `plugin/serve.go`).
-const COOKIE: (&str, &str) = (
-    "TF_PLUGIN_MAGIC_COOKIE",
-    "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
-);
+const COOKIE: (&str, &str) =
+    ("TF_PLUGIN_MAGIC_COOKIE", "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2");
 
 pub(super) fn measure(
     home: &Home,
@@ -42,40 +40,19 @@ pub(super) fn measure(
     let second = place.apply("second cluster", &["-var=desired={more_clusters=1}"])?;
     let host = &lab.hosts()[0];
     let status = place.on_call("status", host, &["status"])?;
-    let discovery = place.on_call(
-        "discovery",
-        host,
-        &["discover", &host.address().to_string()],
-    )?;
+    let discovery = place.on_call("discovery", host, &["discover", &host.address().to_string()])?;
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
     let what = "Create a CA and 3 members on clean hosts";
-    let baseline = (
-        "scp and tar of the archives, then etcd alone until its first write",
-        copy + alone,
-    );
+    let baseline =
+        ("scp and tar of the archives, then etcd alone until its first write", copy + alone);
     figures.seconds(what, Goal::Ratio(1.5), create, Some(baseline));
     let baseline = ("etcd alone until its first write", alone);
-    figures.seconds(
-        "Second cluster on the same hosts",
-        Goal::None,
-        second,
-        Some(baseline),
-    );
+    figures.seconds("Second cluster on the same hosts", Goal::None, second, Some(baseline));
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
-    figures.seconds(
-        "First plan after the creation",
-        Goal::None,
-        first_plan,
-        Some(baseline),
-    );
-    figures.seconds(
-        "Plan without changes",
-        Goal::Ratio(1.5),
-        plan,
-        Some(baseline),
-    );
+    figures.seconds("First plan after the creation", Goal::None, first_plan, Some(baseline));
+    figures.seconds("Plan without changes", Goal::Ratio(1.5), plan, Some(baseline));
     let baseline = Some(("one SSH login", login));
     figures.seconds("Status of 2 clusters", Goal::None, status, baseline);
     figures.seconds(
@@ -86,24 +63,15 @@ pub(super) fn measure(
     );
     let what = "Start of the provider to its handshake";
     figures.add((what, "ms", handshake * 1000.0), Goal::None, None);
-    figures.add(
-        ("Resident memory in apply", "MiB", peak),
-        Goal::Limit(64.0),
-        None,
-    );
+    figures.add(("Resident memory in apply", "MiB", peak), Goal::Limit(64.0), None);
     Ok(())
 }
 
 /// Seconds from the provider's start until it prints its handshake line.
 fn handshake(binary: &Path) -> Result<f64, Error> {
-    let failed = |source| Error::File {
-        path: binary.to_owned(),
-        source,
-    };
+    let failed = |source| Error::File { path: binary.to_owned(), source };
     let mut provider = command(&[binary]);
-    provider
-        .env(COOKIE.0, COOKIE.1)
-        .env("PLUGIN_PROTOCOL_VERSIONS", "5");
+    provider.env(COOKIE.0, COOKIE.1).env("PLUGIN_PROTOCOL_VERSIONS", "5");
     provider.stdout(Stdio::piped()).stderr(Stdio::null());
     let started = Instant::now();
     let mut child = provider.spawn().map_err(failed)?;

@@ -13,17 +13,10 @@ pub(super) fn require(
 ) -> Result<(), Error> {
     for directory in directories {
         let path = directory.to_path_buf();
-        let free_gb = preflight::free_gb(directory).map_err(|source| Error::File {
-            path: path.clone(),
-            source,
-        })?;
+        let free_gb = preflight::free_gb(directory)
+            .map_err(|source| Error::File { path: path.clone(), source })?;
         if free_gb < needed_gb {
-            return Err(Error::DiskTooSmall {
-                part,
-                needed_gb,
-                free_gb,
-                path,
-            });
+            return Err(Error::DiskTooSmall { part, needed_gb, free_gb, path });
         }
     }
     Ok(())
@@ -44,10 +37,7 @@ mod tests {
         assert!(require("sizes", 0, &here).is_ok());
         let error = require("sizes", u64::MAX, &here).expect_err("no disk is that large");
         let text = error.to_string();
-        let start = format!(
-            "the benchmark `sizes` needs {} GB in ., but only ",
-            u64::MAX
-        );
+        let start = format!("the benchmark `sizes` needs {} GB in ., but only ", u64::MAX);
         assert!(text.starts_with(&start), "{text}");
     }
 }

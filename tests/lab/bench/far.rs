@@ -45,9 +45,7 @@ pub(super) fn measure(
         let lab = place::lab(home, 3)?;
         let link = Link::far();
         let known_hosts = lab.directory().join("known_hosts.far");
-        let proxies = link
-            .connect(lab.hosts(), &known_hosts)
-            .map_err(Error::Network)?;
+        let proxies = link.connect(lab.hosts(), &known_hosts).map_err(Error::Network)?;
         let mut variables = place::variables(lab.hosts(), archives);
         variables["known_hosts_file"] = json!(known_hosts);
         variables["delivery"] = json!(case.delivery);

@@ -27,7 +27,8 @@ impl Figure {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Goal {
     None,
-    /// A multiple of the baseline of the same run. Times depend on the machine, so their goals are ratios.
+    /// A multiple of the baseline of the same run. Times depend on the machine, so their goals are
+    /// ratios.
     Ratio(f64),
     /// A value in the figure's unit.
     Limit(f64),
@@ -67,11 +68,7 @@ impl Figures {
         let beside = baseline.map(|(_, baseline)| format!(", baseline {baseline:.1}"));
         let beside = beside.unwrap_or_default();
         crate::progress::log(&format!("{what}: {value:.1} {unit}{beside}"));
-        let new = |what| Figure {
-            what,
-            unit,
-            values: Vec::new(),
-        };
+        let new = |what| Figure { what, unit, values: Vec::new() };
         let place = self.0.iter().position(|row| row.figure.what == what);
         let place = place.unwrap_or_else(|| {
             self.0.push(Row {
@@ -94,9 +91,10 @@ impl Figures {
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
         let runs = self.0.iter().map(|row| row.figure.values.len()).max();
         let head = format!(
-            "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
-             the {build} build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
-             | What | Measured | Baseline | Ratio | Goal | Baseline method |\n|---|---|---|---|---|---|\n",
+            "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, the {build} build of \
+             the provider.\nThe baseline is the same work, or a part of it, done with standard \
+             tools on the same machine.\n\n| What | Measured | Baseline | Ratio | Goal | Baseline \
+             method |\n|---|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
         head + &self.0.iter().map(line).collect::<String>()
@@ -105,9 +103,7 @@ impl Figures {
 
 fn line(row: &Row) -> String {
     let (median, baseline) = (row.figure.median(), row.baseline.as_ref());
-    let least = baseline
-        .and_then(Figure::median)
-        .filter(|least| *least > 0.0);
+    let least = baseline.and_then(Figure::median).filter(|least| *least > 0.0);
     let ratio = median.zip(least).map(|(median, least)| median / least);
     let (goal, is_missed) = match row.goal {
         Goal::None => (String::new(), false),
@@ -136,12 +132,7 @@ mod tests {
     fn a_row_has_the_medians_of_all_runs_and_marks_a_missed_goal() {
         let mut figures = Figures::default();
         for (value, baseline) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
-            figures.seconds(
-                "A plan",
-                Goal::Ratio(1.5),
-                value,
-                Some(("a login", baseline)),
-            );
+            figures.seconds("A plan", Goal::Ratio(1.5), value, Some(("a login", baseline)));
         }
         figures.add(("Memory", "MiB", 4.0), Goal::Limit(2.0), None);
         figures.add(("Memory", "MiB", 1.0), Goal::Limit(2.0), None);

@@ -1,7 +1,7 @@
 //! A fleet on eight hosts that grows from four to forty clusters.
 //!
-//! Idle members take a growing share of the machine's processors, which slows every plan. The baseline shows that effect,
-//! and the processor time of a plan excludes it.
+//! Idle members take a growing share of the machine's processors, which slows every plan. The
+//! baseline shows that effect, and the processor time of a plan excludes it.
 
 use std::{fs, io, path::Path};
 
@@ -31,11 +31,7 @@ macro_rules! size {
                 $clusters,
                 " clusters"
             ),
-            memory: concat!(
-                "Resident memory of the provider for ",
-                $clusters,
-                " clusters"
-            ),
+            memory: concat!("Resident memory of the provider for ", $clusters, " clusters"),
         }
     };
 }
@@ -66,23 +62,9 @@ pub(super) fn measure(
         };
         let (seconds, processor, peak) = cost(&[&desired])?;
         let (least_seconds, least_processor, least_peak) = cost(&[&desired, "-refresh=false"])?;
-        figures.seconds(
-            size.plan,
-            Goal::None,
-            seconds,
-            Some((BASELINE, least_seconds)),
-        );
-        figures.seconds(
-            size.processor,
-            Goal::None,
-            processor,
-            Some((BASELINE, least_processor)),
-        );
-        figures.add(
-            (size.memory, "MiB", peak),
-            Goal::Limit(64.0),
-            Some((BASELINE, least_peak)),
-        );
+        figures.seconds(size.plan, Goal::None, seconds, Some((BASELINE, least_seconds)));
+        figures.seconds(size.processor, Goal::None, processor, Some((BASELINE, least_processor)));
+        figures.add((size.memory, "MiB", peak), Goal::Limit(64.0), Some((BASELINE, least_peak)));
     }
     Ok(lab.down()?)
 }
@@ -93,13 +75,11 @@ fn children_seconds() -> Result<f64, Error> {
     let seconds = fs::read_to_string(path).and_then(|stat| {
         parse_children_seconds(&stat).ok_or_else(|| io::ErrorKind::InvalidData.into())
     });
-    seconds.map_err(|source| Error::File {
-        path: path.to_owned(),
-        source,
-    })
+    seconds.map_err(|source| Error::File { path: path.to_owned(), source })
 }
 
-/// The sum of `cutime` and `cstime`, fields 16 and 17 in proc(5). Field 2 is a name in parentheses, which may contain spaces.
+/// The sum of `cutime` and `cstime`, fields 16 and 17 in proc(5). Field 2 is a name in parentheses,
+/// which may contain spaces.
 fn parse_children_seconds(stat: &str) -> Option<f64> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace().skip(13);

@@ -68,10 +68,7 @@ struct Server {
 
 impl Server {
     fn start(binary: &Path, arguments: &[&str], ends_with_input: bool) -> Result<Self, Error> {
-        let failed = |source| Error::File {
-            path: binary.to_owned(),
-            source,
-        };
+        let failed = |source| Error::File { path: binary.to_owned(), source };
         let mut child = command(&[binary])
             .args(arguments)
             .stdin(Stdio::piped())
@@ -98,22 +95,15 @@ impl Server {
         let ended = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let printed = self.output.next().ok_or_else(ended);
         let printed = printed.and_then(|printed| printed.map_err(io::Error::from));
-        printed.map_err(|source| Error::File {
-            path: self.binary.clone(),
-            source,
-        })
+        printed.map_err(|source| Error::File { path: self.binary.clone(), source })
     }
 
     /// Its activity so far.
     fn ask(&mut self) -> Result<Json, Error> {
-        let input = self
-            .input
-            .as_mut()
-            .expect("it is open as long as the server lives");
-        input.write_all(b"\n").map_err(|source| Error::File {
-            path: self.binary.clone(),
-            source,
-        })?;
+        let input = self.input.as_mut().expect("it is open as long as the server lives");
+        input
+            .write_all(b"\n")
+            .map_err(|source| Error::File { path: self.binary.clone(), source })?;
         self.answer()
     }
 }
@@ -136,10 +126,8 @@ pub(super) fn measure(
     figures: &mut Figures,
 ) -> Result<(), Error> {
     let servers = Servers::ensure()?;
-    let temporary = tempfile::tempdir_in(LARGE_FILES).map_err(|source| Error::File {
-        path: LARGE_FILES.into(),
-        source,
-    })?;
+    let temporary = tempfile::tempdir_in(LARGE_FILES)
+        .map_err(|source| Error::File { path: LARGE_FILES.into(), source })?;
     let directory = temporary.path();
     let storages = directory.join("storages").display().to_string();
     home::make_directory(Path::new(&storages))?;
@@ -150,19 +138,10 @@ pub(super) fn measure(
     let sent_before = sent(&proxmox.ask()?);
 
     let variables = variables(&proxmox.about, &factory.about);
-    let place = |name| {
-        Place::new(
-            home,
-            provider,
-            directory.join(name),
-            "images.tf",
-            &variables,
-        )
-    };
+    let place = |name| Place::new(home, provider, directory.join(name), "images.tf", &variables);
     let first = place("first")?;
-    let (apply, peak) = memory::watched(&provider.binary, || {
-        first.apply("an image for three storages", &[])
-    });
+    let (apply, peak) =
+        memory::watched(&provider.binary, || first.apply("an image for three storages", &[]));
     let apply = apply?;
     let plan = first.plan("a plan of an image", &[])?;
 
@@ -177,25 +156,14 @@ pub(super) fn measure(
     let baseline = "curl and sha256sum: fetch it, send it to 3 nodes at once";
     let what = "An image of 1 GiB from the factory to 3 storages";
     figures.seconds(what, Goal::Ratio(1.25), apply, Some((baseline, curl)));
-    figures.add(
-        ("Resident memory of that", "MiB", peak),
-        Goal::Limit(64.0),
-        None,
-    );
+    figures.add(("Resident memory of that", "MiB", peak), Goal::Limit(64.0), None);
     let what = "Builds and uploads for a second cluster on that image";
-    figures.add(
-        (what, "", f64::from(after - before)),
-        Goal::Limit(0.0),
-        None,
-    );
+    figures.add((what, "", f64::from(after - before)), Goal::Limit(0.0), None);
     Ok(())
 }
 
 fn sent(printed: &Json) -> u32 {
-    printed["sent"]
-        .as_u64()
-        .and_then(|sent| u32::try_from(sent).ok())
-        .unwrap_or_default()
+    printed["sent"].as_u64().and_then(|sent| u32::try_from(sent).ok()).unwrap_or_default()
 }
 
 fn builds(printed: &Json) -> u32 {
@@ -214,9 +182,8 @@ fn nodes(proxmox: &Json) -> Vec<&Json> {
 /// The input variables of `images.tf`.
 fn variables(proxmox: &Json, factory: &Json) -> Json {
     let nodes = nodes(proxmox);
-    let endpoints = nodes
-        .iter()
-        .map(|node| (text(node, "node").to_owned(), node["endpoint"].clone()));
+    let endpoints =
+        nodes.iter().map(|node| (text(node, "node").to_owned(), node["endpoint"].clone()));
     json!({
         "endpoint": nodes[0]["endpoint"],
         "node_endpoints": endpoints.collect::<serde_json::Map<_, _>>(),
@@ -232,10 +199,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
     let what = "an image by curl";
     let failed = |source| Error::Measure { what, source };
     // The factory builds once, on the first request, which is not measured.
-    let url = format!(
-        "{}/image/{ID}/v1.11.5/nocloud-amd64.iso",
-        text(factory, "url")
-    );
+    let url = format!("{}/image/{ID}/v1.11.5/nocloud-amd64.iso", text(factory, "url"));
     let curl = |arguments: &[&str]| {
         let mut curl = command(&["curl", "-sSf", "-k", "--noproxy", "*"]);
         curl.args(arguments);
@@ -247,11 +211,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
     let path = directory.join("baseline.iso").display().to_string();
     let login = format!("Authorization: PVEAPIToken={}", text(proxmox, "api_token"));
     let to_node = |node: &Json, checksum: &str| -> Result<(), Error> {
-        let base = format!(
-            "{}/api2/json/nodes/{}",
-            text(node, "endpoint"),
-            text(node, "node")
-        );
+        let base = format!("{}/api2/json/nodes/{}", text(node, "endpoint"), text(node, "node"));
         let printed = curl(&[
             "-H",
             &login,
@@ -276,10 +236,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
             }
             thread::sleep(POLL_INTERVAL);
         }
-        Err(Error::TooLong {
-            what,
-            deadline: COPIED_WITHIN,
-        })
+        Err(Error::TooLong { what, deadline: COPIED_WITHIN })
     };
     let seconds = timed(|| {
         curl(&["-o", &path, &url])?;
@@ -290,13 +247,9 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
                 .into_iter()
                 .map(|node| scope.spawn(|| to_node(node, checksum)))
                 .collect();
-            sent.into_iter()
-                .try_for_each(|sent| sent.join().expect("sending does not panic"))
+            sent.into_iter().try_for_each(|sent| sent.join().expect("sending does not panic"))
         })
     })?;
-    fs::remove_file(&path).map_err(|source| Error::File {
-        path: path.into(),
-        source,
-    })?;
+    fs::remove_file(&path).map_err(|source| Error::File { path: path.into(), source })?;
     Ok(seconds)
 }

@@ -37,10 +37,7 @@ fn peak_kib(binary: &Path) -> u32 {
         .filter(|process| fs::read_link(process.path().join("exe")).is_ok_and(|exe| exe == binary))
         .filter_map(|process| fs::read_to_string(process.path().join("status")).ok())
         .filter_map(|status| {
-            let line = status
-                .lines()
-                .find_map(|line| line.strip_prefix("VmHWM:"))?
-                .to_owned();
+            let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.to_owned();
             line.split_whitespace().next()?.parse().ok()
         })
         .max()

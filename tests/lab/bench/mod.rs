@@ -66,31 +66,20 @@ pub enum Error {
     Host(#[from] host::Error),
     /// A measured process failed.
     #[error("failed to measure {what}")]
-    Measure {
-        what: &'static str,
-        source: command::Error,
-    },
+    Measure { what: &'static str, source: command::Error },
     /// An awaited condition did not occur.
     #[error("failed to measure {what}: not within {} s", deadline.as_secs())]
-    TooLong {
-        what: &'static str,
-        deadline: Duration,
-    },
+    TooLong { what: &'static str, deadline: Duration },
     /// The slow link or the mirror could not be started.
     #[error("failed to start the slow link or the mirror")]
     Network(#[source] io::Error),
     /// A benchmark would fill the disk.
     #[error(
-        "the benchmark `{part}` needs {needed_gb} GB in {}, but only {free_gb} GB are free. Nothing was measured. \
-         Free up space, or name only other benchmarks",
+        "the benchmark `{part}` needs {needed_gb} GB in {}, but only {free_gb} GB are free. \
+         Nothing was measured. Free up space, or name only other benchmarks",
         path.display()
     )]
-    DiskTooSmall {
-        part: &'static str,
-        needed_gb: u64,
-        free_gb: u64,
-        path: PathBuf,
-    },
+    DiskTooSmall { part: &'static str, needed_gb: u64, free_gb: u64, path: PathBuf },
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
 }
@@ -110,7 +99,8 @@ pub enum Part {
     Fleet,
     /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
     Backups,
-    /// Backups and restores of one member with 2 and 8 GB. Needs 27 GB of disk, and runs only if it is named.
+    /// Backups and restores of one member with 2 and 8 GB. Needs 27 GB of disk, and runs only if it
+    /// is named.
     Sizes,
     /// A member's memory and write latency while a delta catches up. Needs 20 GB of disk.
     Deltas,
@@ -131,11 +121,7 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         disk::require("deltas", delta::DISK_GB, &directories)?;
     }
     prerequisite::for_hosts(home)?;
-    let home = &if is_quick {
-        home.clone()
-    } else {
-        home.for_benchmarks()
-    };
+    let home = &if is_quick { home.clone() } else { home.for_benchmarks() };
     let archives = archive::ensure(home)?;
     let provider = if is_quick {
         Provider::ensure(home)?

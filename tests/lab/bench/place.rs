@@ -55,11 +55,7 @@ impl<'a> Place<'a> {
         let path = directory.join("terraform.tfvars.json");
         fs::write(&path, format!("{variables:#}\n"))
             .map_err(|source| Error::File { path, source })?;
-        let place = Self {
-            home,
-            provider,
-            directory,
-        };
+        let place = Self { home, provider, directory };
         place.tofu("init", &["init"])?;
         Ok(place)
     }
@@ -82,10 +78,7 @@ impl<'a> Place<'a> {
         arguments: &[&str],
     ) -> Result<f64, Error> {
         let mut program = command::command(&[&self.provider.binary]);
-        program
-            .current_dir(&self.directory)
-            .args(arguments)
-            .args(["--user", host.user()]);
+        program.current_dir(&self.directory).args(arguments).args(["--user", host.user()]);
         program.arg("--identity").arg(host.private_key_file());
         program.arg("--known-hosts").arg(host.known_hosts_file());
         let mut once = || {
@@ -101,16 +94,12 @@ impl<'a> Place<'a> {
 
     /// Times a command, in seconds.
     pub(super) fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
-        let mut tofu = self
-            .provider
-            .command(self.home, Cli::Tofu, &self.directory)?;
+        let mut tofu = self.provider.command(self.home, Cli::Tofu, &self.directory)?;
         tofu.args(arguments)
             .env("TF_INPUT", "0")
             .env("XDG_CACHE_HOME", self.directory.with_file_name("cache"));
         timed(|| {
-            command::output(&mut tofu)
-                .map(drop)
-                .map_err(|source| Error::Measure { what, source })
+            command::output(&mut tofu).map(drop).map_err(|source| Error::Measure { what, source })
         })
     }
 }

@@ -24,14 +24,9 @@ pub(super) fn measure(
     archives: &Path,
     figures: &mut Figures,
 ) -> Result<(), Error> {
-    let host = HostSpec {
-        sorts_after_loopback: true,
-        ..HostSpec::new(Release::Bookworm)
-    };
-    let lab = Lab::up(
-        home,
-        &Spec::ephemeral(&format!("bench-{}", std::process::id()), vec![host; 3]),
-    )?;
+    let host = HostSpec { sorts_after_loopback: true, ..HostSpec::new(Release::Bookworm) };
+    let lab =
+        Lab::up(home, &Spec::ephemeral(&format!("bench-{}", std::process::id()), vec![host; 3]))?;
     let (hosts, directory) = (lab.hosts(), lab.directory().join("restarts"));
     let place = place::Place::new(
         home,
@@ -44,17 +39,13 @@ pub(super) fn measure(
         place
             .apply(
                 "a cluster",
-                &[&format!(
-                    "-var=desired={{http_gateway=true,snapshot_count={count}}}"
-                )],
+                &[&format!("-var=desired={{http_gateway=true,snapshot_count={count}}}")],
             )
             .map(drop)
     };
     let on_all = |script: &str| {
         hosts.iter().try_for_each(|host| {
-            host.root_text(&["sh", "-ec", script, &host.name()])
-                .map(drop)
-                .map_err(Error::from)
+            host.root_text(&["sh", "-ec", script, &host.name()]).map(drop).map_err(Error::from)
         })
     };
     // The pause lets the clients watch the restarted member again.
@@ -83,12 +74,7 @@ pub(super) fn measure(
             manual.longest_503_s,
             plain.longest_503_s,
         ),
-        (
-            "Slowest write, in an apply",
-            Goal::None,
-            applied.slowest_write_s,
-            plain.slowest_write_s,
-        ),
+        ("Slowest write, in an apply", Goal::None, applied.slowest_write_s, plain.slowest_write_s),
         (
             "Slowest write, with systemctl restart",
             Goal::None,

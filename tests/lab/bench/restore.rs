@@ -16,16 +16,22 @@ use crate::program::Program;
 const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db
 etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
 rm -r /root/plain.db /root/restored";
-/// Turns the encrypted backup into a member that accepts a write. It runs on other ports than the cluster.
-const RECOVER: &str = "$CURL $URL/first/$OBJECT | /root/age --decrypt --identity /root/identity > /root/plain.db
-member=\"--data-dir=/root/restored --name=$NAME --initial-cluster=$MEMBERS --initial-advertise-peer-urls=$PEER\"
-etcdutl snapshot restore /root/plain.db $member --bump-revision=1000000000 --mark-compacted > /dev/null
+/// Turns the encrypted backup into a member that accepts a write. It runs on other ports than the
+/// cluster.
+const RECOVER: &str = "$CURL $URL/first/$OBJECT | /root/age --decrypt --identity /root/identity > \
+                       /root/plain.db
+member=\"--data-dir=/root/restored --name=$NAME --initial-cluster=$MEMBERS \
+                       --initial-advertise-peer-urls=$PEER\"
+etcdutl snapshot restore /root/plain.db $member --bump-revision=1000000000 --mark-compacted > \
+                       /dev/null
 rm /root/plain.db
 export ETCDCTL_ENDPOINTS=http://127.0.0.1:3379; unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
 systemd-run --unit=baseline --quiet $(command -v etcd) $member --listen-peer-urls=$PEER \
-  --listen-client-urls=$ETCDCTL_ENDPOINTS --advertise-client-urls=$ETCDCTL_ENDPOINTS \
-  --heartbeat-interval=250 --election-timeout=5000 --quota-backend-bytes=4294967296
-for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached > /dev/null 2>&1 && exit; done
+                       --listen-client-urls=$ETCDCTL_ENDPOINTS \
+                       --advertise-client-urls=$ETCDCTL_ENDPOINTS --heartbeat-interval=250 \
+                       --election-timeout=5000 --quota-backend-bytes=4294967296
+for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached > /dev/null 2>&1 \
+                       && exit; done
 journalctl --unit=baseline --lines=20 >&2; exit 1";
 const PROBE: &str = "etcdctl --command-timeout=1s put probe reached > /dev/null 2>&1";
 /// Removes what [`RECOVER`] leaves. A graceful stop would wait for a transfer of leadership.
@@ -57,10 +63,8 @@ pub(super) fn recover(
     find.args(["-name", "*.db.age", "-printf", "%P", "-quit"]);
     let object = command::output(&mut find).map_err(|source| Error::Measure { what, source })?;
     let peer = |host: &Host| format!("http://{}:3380", host.address());
-    let members: Vec<String> = hosts
-        .iter()
-        .map(|host| format!("{}={}", host.name(), peer(host)))
-        .collect();
+    let members: Vec<String> =
+        hosts.iter().map(|host| format!("{}={}", host.name(), peer(host))).collect();
     let members = members.join(",");
     let commands = |host: &Host| {
         let (name, peer) = (host.name(), peer(host));

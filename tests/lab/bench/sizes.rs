@@ -24,8 +24,8 @@ const FETCH: &str = "$CURL $URL/plain.1 $URL/plain.2 > /root/plain.db";
 /// Deletes the objects of the baseline, to make room for the second half.
 const DISCARD: &str = "$CURL --request DELETE $URL/plain.1 $URL/plain.2";
 /// The second half.
-const RESTORE: &str =
-    "etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
+const RESTORE: &str = "etcdutl snapshot restore /root/plain.db --data-dir /root/restored > \
+                       /dev/null 2>&1
 rm -r /root/plain.db /root/restored";
 /// Deletes the member's data, which a restore would keep as a fourth copy.
 const WIPE: &str = "systemctl stop etcd-first-1; rm -r /var/lib/etcd/etcd-first-1/member";
@@ -33,7 +33,8 @@ const WIPE: &str = "systemctl stop etcd-first-1; rm -r /var/lib/etcd/etcd-first-
 /// How many values of 1 MB fill 1 GB of the database, in which each takes about 1.27 MB.
 const VALUES_PER_GB: u32 = 790;
 
-/// Each size of the database in GB, with the names of its figures: the backup, its memory, the restore, its memory.
+/// Each size of the database in GB, with the names of its figures: the backup, its memory, the
+/// restore, its memory.
 const SIZES: [(u32, [&str; 4]); 2] = [
     (
         2,
@@ -67,7 +68,9 @@ pub(super) fn measure(
     let bucket = Bucket::start_for_large_objects(network.gateway(Family::V4))?;
     let mut variables = place::variables(lab.hosts(), archives);
     variables["bucket"] = backup::variable(&bucket, &backup::key(home)?);
-    variables["desired"] = serde_json::json!({ "quota_backend_bytes": 10_u64 << 30, "snapshot_count": backup::SNAPSHOT_COUNT });
+    variables["desired"] = serde_json::json!({
+        "quota_backend_bytes": 10_u64 << 30, "snapshot_count": backup::SNAPSHOT_COUNT
+    });
     let directory = lab.directory().join("clusters");
     let cluster = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let host = &lab.hosts()[0];

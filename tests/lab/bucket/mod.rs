@@ -101,12 +101,7 @@ impl Bucket {
 
     /// Starts a server with versioning and no bucket.
     pub fn absent() -> Result<Self, Error> {
-        Self::bare(
-            Server::Versity,
-            Ipv4Addr::LOCALHOST.into(),
-            Layout::Versioned,
-            None,
-        )
+        Self::bare(Server::Versity, Ipv4Addr::LOCALHOST.into(), Layout::Versioned, None)
     }
 
     /// Starts such a server at another address, with TLS.
@@ -163,10 +158,7 @@ impl Bucket {
 
     /// A client for the bucket.
     pub fn client(&self) -> Client {
-        Client {
-            endpoint: self.endpoint(),
-            access_key: self.server.access_key(),
-        }
+        Client { endpoint: self.endpoint(), access_key: self.server.access_key() }
     }
 
     /// The path of an object of the bucket. Only [`Server::Versity`] stores objects as files.
@@ -215,9 +207,7 @@ fn add_versity_options(
     server.arg("posix");
     match layout {
         Layout::Plain => server,
-        Layout::Versioned => server
-            .arg("--versioning-dir")
-            .arg(directory.join("versions")),
+        Layout::Versioned => server.arg("--versioning-dir").arg(directory.join("versions")),
         Layout::Sidecar => server.arg("--sidecar").arg(directory.join("metadata")),
     }
     .arg(directory.join("objects"));

@@ -98,10 +98,10 @@ impl Server {
             Self::Garage => {
                 let [port] = free_ports()?;
                 let configuration = format!(
-                    "metadata_dir = \"meta\"\ndata_dir = \"objects\"\nreplication_factor = 1\n\
-                     rpc_bind_addr = \"127.0.0.1:{port}\"\nrpc_public_addr = \"127.0.0.1:{port}\"\n\
-                     rpc_secret = \"{GARAGE_SECRET}\"\n\
-                     [s3_api]\ns3_region = \"us-east-1\"\napi_bind_addr = \"{address}\"\n"
+                    "metadata_dir = \"meta\"\ndata_dir = \"objects\"\nreplication_factor = \
+                     1\nrpc_bind_addr = \"127.0.0.1:{port}\"\nrpc_public_addr = \
+                     \"127.0.0.1:{port}\"\nrpc_secret = \"{GARAGE_SECRET}\"\n[s3_api]\ns3_region \
+                     = \"us-east-1\"\napi_bind_addr = \"{address}\"\n"
                 );
                 fs::write(directory.join("garage.toml"), configuration)?;
                 server.args(["--config", "garage.toml", "server"]);

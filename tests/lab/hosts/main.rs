@@ -43,22 +43,14 @@ fn hosts_of_all_releases_answer_at_their_only_address() -> Outcome {
     let hosts = one_of_each_release(|spec| spec.v6().access(Access::Sudo("ops".to_owned())));
     let lab = Lab::up(&home, &Spec::ephemeral(&name("v6"), hosts))?;
     for host in lab.hosts() {
-        assert_eq!(
-            text(host.ssh().arg("sudo -n id -un"))?,
-            "root",
-            "{}",
-            host.host_name()
-        );
+        assert_eq!(text(host.ssh().arg("sudo -n id -un"))?, "root", "{}", host.host_name());
         assert_eq!(
             text(host.ssh().arg("systemctl is-system-running"))?,
             "running",
             "{}",
             host.host_name()
         );
-        assert_eq!(
-            host.root_text(&["ip", "-4", "-brief", "address", "show", "dev", "host0"])?,
-            ""
-        );
+        assert_eq!(host.root_text(&["ip", "-4", "-brief", "address", "show", "dev", "host0"])?, "");
         let routes = host.root_text(&["ip", "route", "show", "default"])?;
         assert_eq!(routes, "", "a host must have no uplink");
     }
@@ -80,12 +72,7 @@ fn nothing_on_a_host_may_query_the_instance_metadata_service() -> Outcome {
     for host in lab.hosts() {
         for prefix in ["", "sudo -n", "sudo -n systemd-run --quiet --pipe"] {
             let value = text(host.ssh().arg(format!("{prefix} {print}")));
-            assert_eq!(
-                value.ok().as_deref(),
-                Some("true"),
-                "{}: {prefix}",
-                host.host_name()
-            );
+            assert_eq!(value.ok().as_deref(), Some("true"), "{}: {prefix}", host.host_name());
         }
     }
     Ok(lab.down()?)
@@ -95,34 +82,19 @@ fn nothing_on_a_host_may_query_the_instance_metadata_service() -> Outcome {
 fn hosts_added_later_match_their_specification() -> Outcome {
     let home = Home::open()?;
     let name = name("added");
-    let mut lab = Lab::up(
-        &home,
-        &Spec::ephemeral(&name, vec![HostSpec::new(Release::Bookworm)]),
-    )?;
+    let mut lab = Lab::up(&home, &Spec::ephemeral(&name, vec![HostSpec::new(Release::Bookworm)]))?;
     let access = Access::SudoWithPassword("ops".to_owned());
     lab.add(&one_of_each_release(|spec| spec.access(access.clone())))?;
 
     assert_eq!(lab.hosts().len(), 4);
     for host in &lab.hosts()[1..] {
-        let without = host
-            .ssh()
-            .arg("sudo -n true")
-            .stderr(Stdio::null())
-            .status()?;
-        assert!(
-            !without.success(),
-            "sudo asks for no password on {}",
-            host.host_name()
-        );
+        let without = host.ssh().arg("sudo -n true").stderr(Stdio::null()).status()?;
+        assert!(!without.success(), "sudo asks for no password on {}", host.host_name());
         let password = fs::File::open(host.sudo_password_file().ok_or("a host with a password")?)?;
         let user = text(host.ssh().arg("sudo -S -k -p '' id -un").stdin(password))?;
         assert_eq!(user, "root");
     }
-    assert_eq!(
-        Lab::open(&home, &name)?.hosts().len(),
-        4,
-        "another process finds them"
-    );
+    assert_eq!(Lab::open(&home, &name)?.hosts().len(), 4, "another process finds them");
     lab.down()?;
     Ok(())
 }
@@ -130,10 +102,7 @@ fn hosts_added_later_match_their_specification() -> Outcome {
 #[test]
 fn a_unit_of_the_same_name_on_two_hosts_is_two_units() -> Outcome {
     let home = Home::open()?;
-    let hosts = vec![
-        HostSpec::new(Release::Bookworm),
-        HostSpec::new(Release::Bookworm),
-    ];
+    let hosts = vec![HostSpec::new(Release::Bookworm), HostSpec::new(Release::Bookworm)];
     let lab = Lab::up(&home, &Spec::ephemeral(&name("units"), hosts))?;
     for host in lab.hosts() {
         host.root_text(&["systemd-run", "--unit=same", "sleep", "600"])?;
@@ -144,10 +113,7 @@ fn a_unit_of_the_same_name_on_two_hosts_is_two_units() -> Outcome {
             .root(&["systemctl", "is-active", "same"])
             .is_ok_and(|output| !output.status.success())
     });
-    assert_eq!(
-        lab.hosts()[1].root_text(&["systemctl", "is-active", "same"])?,
-        "active"
-    );
+    assert_eq!(lab.hosts()[1].root_text(&["systemctl", "is-active", "same"])?, "active");
     lab.down()?;
     Ok(())
 }
@@ -158,22 +124,12 @@ fn a_host_keeps_its_files_through_power_failure_and_reboot() -> Outcome {
     let hosts = one_of_each_release(|spec| spec.disk(256 << 20));
     let lab = Lab::up(&home, &Spec::ephemeral(&name("power"), hosts))?;
     for host in lab.hosts() {
-        host.root_text(&[
-            "sh",
-            "-c",
-            "echo kept >/etc/kept; echo kept >/var/kept; sync",
-        ])?;
+        host.root_text(&["sh", "-c", "echo kept >/etc/kept; echo kept >/var/kept; sync"])?;
         host.kill()?;
         assert!(!host.is_on());
-        assert!(
-            host.root(&["true"]).is_err(),
-            "nothing runs on a host that is off"
-        );
+        assert!(host.root(&["true"]).is_err(), "nothing runs on a host that is off");
         host.boot()?;
-        assert_eq!(
-            host.root_text(&["cat", "/etc/kept", "/var/kept"])?,
-            "kept\nkept"
-        );
+        assert_eq!(host.root_text(&["cat", "/etc/kept", "/var/kept"])?, "kept\nkept");
         host.reboot()?;
         assert_eq!(text(host.ssh().arg("cat /var/kept"))?, "kept");
     }
@@ -187,39 +143,22 @@ fn disk_full_and_network_faults_take_effect_and_are_reversible() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm).disk(128 << 20)];
     let lab = Lab::up(&home, &Spec::ephemeral(&name("bad"), hosts))?;
     let host = &lab.hosts()[0];
-    let write = [
-        "dd",
-        "if=/dev/zero",
-        "of=/var/more",
-        "bs=1M",
-        "count=8",
-        "conv=fsync",
-    ];
+    let write = ["dd", "if=/dev/zero", "of=/var/more", "bs=1M", "count=8", "conv=fsync"];
 
     host.fill_disk(1 << 20)?;
-    assert!(
-        !host.root(&write)?.status.success(),
-        "8 MiB fit where 1 MiB is left"
-    );
+    assert!(!host.root(&write)?.status.success(), "8 MiB fit where 1 MiB is left");
     host.free_disk()?;
     host.root_text(&write)?;
 
     let login = || {
         let mut ssh = host.ssh();
-        ssh.args(["-o", "ConnectTimeout=2"])
-            .arg("true")
-            .stderr(Stdio::null());
+        ssh.args(["-o", "ConnectTimeout=2"]).arg("true").stderr(Stdio::null());
         ssh
     };
     host.cut_network()?;
-    assert!(
-        !login().status()?.success(),
-        "a host answers over a cut network"
-    );
+    assert!(!login().status()?.success(), "a host answers over a cut network");
     host.join_network()?;
-    until("the host answers again", || {
-        login().status().is_ok_and(|status| status.success())
-    });
+    until("the host answers again", || login().status().is_ok_and(|status| status.success()));
     lab.down()?;
     Ok(())
 }
@@ -233,32 +172,18 @@ fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
     let name = name("killed");
     // Another process starts a lab tied to its lifetime, and is killed while the hosts run.
     let mut other = Command::new(std::env::current_exe()?)
-        .args([
-            "--exact",
-            "removes_only_the_leftovers_of_a_killed_run",
-            "--nocapture",
-        ])
+        .args(["--exact", "removes_only_the_leftovers_of_a_killed_run", "--nocapture"])
         .env(KILLED_LAB, &name)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .spawn()?;
     let directory = home.labs().join(&name);
-    until("the other process's host is up", || {
-        directory.join("ready").exists()
-    });
+    until("the other process's host is up", || directory.join("ready").exists());
     let found = Lab::open(&home, &name)?;
-    let bridge = found
-        .network()
-        .ok_or("a lab that is up has a network")?
-        .bridge();
-    let keeper: i32 = fs::read_to_string(directory.join("hosts/1/pid"))?
-        .trim()
-        .parse()?;
+    let bridge = found.network().ok_or("a lab that is up has a network")?.bridge();
+    let keeper: i32 = fs::read_to_string(directory.join("hosts/1/pid"))?.trim().parse()?;
     sweep(&home)?;
-    assert!(
-        found.hosts()[0].is_on(),
-        "a lab with a running owner is not a leftover"
-    );
+    assert!(found.hosts()[0].is_on(), "a lab with a running owner is not a leftover");
 
     other.kill()?;
     other.wait()?;
@@ -270,10 +195,7 @@ fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
         fs::read_to_string(format!("/proc/{keeper}/stat")).map_or(true, |stat| stat.contains(") Z"))
     });
     let mounts = fs::read_to_string("/proc/self/mountinfo")?;
-    assert!(
-        !mounts.contains(&directory.display().to_string()),
-        "{mounts}"
-    );
+    assert!(!mounts.contains(&directory.display().to_string()), "{mounts}");
     Ok(())
 }
 
@@ -288,7 +210,8 @@ fn the_status_of_all_labs_omits_one_that_is_being_removed() -> Outcome {
     Ok(())
 }
 
-/// The lab appears after the sweep of leftovers, as one does whose removal another process has just started.
+/// The lab appears after the sweep of leftovers, as one does whose removal another process has just
+/// started.
 #[test]
 fn removing_all_labs_ignores_one_that_is_being_removed() -> Outcome {
     let home = tempfile::tempdir()?;
@@ -298,10 +221,7 @@ fn removing_all_labs_ignores_one_that_is_being_removed() -> Outcome {
     let lock = fs::File::create(home.path().join("locks/labs"))?;
     lock.lock()?;
     let mut down = Command::new(env!("CARGO_BIN_EXE_lab"));
-    let mut down = down
-        .args(["down", "--all"])
-        .env("ETCD_LAB_HOME", home.path())
-        .spawn()?;
+    let mut down = down.args(["down", "--all"]).env("ETCD_LAB_HOME", home.path()).spawn()?;
     let waiter = format!(" WRITE {} ", down.id());
     until("the sweep waits for the lock", || {
         fs::read_to_string("/proc/locks").is_ok_and(|locks| locks.contains(&waiter))
@@ -317,10 +237,7 @@ const KILLED_LAB: &str = "ETCD_LAB_KILLED_LAB";
 
 fn bring_a_lab_up_and_wait(name: &str) -> Outcome {
     let home = Home::open()?;
-    let lab = Lab::up(
-        &home,
-        &Spec::ephemeral(name, vec![HostSpec::new(Release::Bookworm)]),
-    )?;
+    let lab = Lab::up(&home, &Spec::ephemeral(name, vec![HostSpec::new(Release::Bookworm)]))?;
     fs::write(lab.directory().join("ready"), "")?;
     // Waits until it is killed, or until the parent test exits.
     std::io::stdin().read_line(&mut String::new())?;

@@ -33,8 +33,8 @@ pub enum Compression {
     Fastest,
 }
 
-/// Packs `target/parts` into `target/dist`, and returns that directory. A release that `key` signs must have every
-/// platform; an unsigned trial takes those that were built.
+/// Packs `target/parts` into `target/dist`, and returns that directory. A release that `key` signs
+/// must have every platform; an unsigned trial takes those that were built.
 pub fn pack_parts(home: &Home, key: Option<&str>) -> Result<PathBuf, Error> {
     prerequisite::for_releases(home)?;
     let providers = providers(&Parts::of_repository(), key.is_some())?;
@@ -43,28 +43,21 @@ pub fn pack_parts(home: &Home, key: Option<&str>) -> Result<PathBuf, Error> {
     Ok(directory)
 }
 
-/// Builds an unsigned zip whose provider and only helper are for this machine's architecture, and returns it.
+/// Builds an unsigned zip whose provider and only helper are for this machine's architecture, and
+/// returns it.
 pub fn pack_native(home: &Home) -> Result<PathBuf, Error> {
     prerequisite::for_builds(home)?;
     prerequisite::for_releases(home)?;
     let helpers = [workspace::released_helper(Architecture::NATIVE)?];
     let provider = workspace::released_provider(Architecture::NATIVE, &helpers)?;
-    pack(
-        &provider,
-        &repository::root().join("target/dist"),
-        Compression::Best,
-    )
+    pack(&provider, &repository::root().join("target/dist"), Compression::Best)
 }
 
-/// Packs one provider for this machine into `directory`, replacing its contents, and returns the zip.
+/// Packs one provider for this machine into `directory`, replacing its contents, and returns the
+/// zip.
 pub fn pack(provider: &Path, directory: &Path, compression: Compression) -> Result<PathBuf, Error> {
     let platform = Platform::Linux(Architecture::NATIVE);
-    write(
-        &[(platform, provider.to_owned())],
-        directory,
-        None,
-        compression,
-    )?;
+    write(&[(platform, provider.to_owned())], directory, None, compression)?;
     Ok(directory.join(file_name(&format!("{platform}.zip"))))
 }
 
@@ -101,11 +94,7 @@ fn write(
         files.push(name);
     }
     let manifest = file_name("manifest.json");
-    place(
-        &repository::root().join(MANIFEST),
-        &directory.join(&manifest),
-        0o644,
-    )?;
+    place(&repository::root().join(MANIFEST), &directory.join(&manifest), 0o644)?;
     files.push(manifest);
 
     let checksums = directory.join(file_name("SHA256SUMS"));
@@ -191,17 +180,11 @@ mod tests {
 
         let (_directory, linux) = parts(&Platform::ALL[2..], &Architecture::ALL);
         let error = providers(&linux, true).expect_err("none for macOS");
-        assert!(
-            error.to_string().contains("darwin_amd64 is missing"),
-            "{error}"
-        );
+        assert!(error.to_string().contains("darwin_amd64 is missing"), "{error}");
         assert_eq!(providers(&linux, false).expect("a trial").len(), 2);
 
         let (_directory, none) = parts(&[], &Architecture::ALL);
-        assert!(matches!(
-            providers(&none, false),
-            Err(Error::MissingPart(_))
-        ));
+        assert!(matches!(providers(&none, false), Err(Error::MissingPart(_))));
     }
 
     #[test]
@@ -209,7 +192,11 @@ mod tests {
         let (_directory, parts) = parts(&Platform::ALL, &[Architecture::Amd64]);
         let error = providers(&parts, false).expect_err("no helper for arm64");
         assert!(
-            matches!(&error, Error::HelperNotEmbedded { helper, .. } if *helper == parts.helper(Architecture::Arm64)),
+            matches!(
+                &error,
+                Error::HelperNotEmbedded { helper, .. }
+                    if *helper == parts.helper(Architecture::Arm64)
+            ),
             "{error}"
         );
     }

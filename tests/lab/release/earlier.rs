@@ -48,9 +48,7 @@ impl Earlier {
             Self::check_out(name, &release.sources)?;
             release.build(&target)?;
         }
-        let mut all = COMMITS
-            .into_iter()
-            .map(|(_, commit)| Self::at(home, commit));
+        let mut all = COMMITS.into_iter().map(|(_, commit)| Self::at(home, commit));
         if all.all(|release| release.provider.exists()) {
             remove(&target)?;
         }
@@ -59,16 +57,14 @@ impl Earlier {
 
     fn at(home: &Home, commit: &str) -> Self {
         let directory = home.releases().join(commit);
-        Self {
-            sources: directory.join("sources"),
-            provider: directory.join("provider"),
-        }
+        Self { sources: directory.join("sources"), provider: directory.join("provider") }
     }
 
     /// Replaces the directory `sources` with the files of a release.
     ///
-    /// Cargo identifies a crate by its version and its path in the workspace, and compares modification times. With the
-    /// times of the commit, it would take the crates of another release for these. So the files get the current time.
+    /// Cargo identifies a crate by its version and its path in the workspace, and compares
+    /// modification times. With the times of the commit, it would take the crates of another
+    /// release for these. So the files get the current time.
     pub fn check_out(name: &str, sources: &Path) -> Result<(), Error> {
         remove(sources)?;
         home::make_directory(sources)?;

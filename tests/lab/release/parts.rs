@@ -1,4 +1,5 @@
-//! The binaries of a release. Each can be built on a different machine; they meet in `target/parts`.
+//! The binaries of a release. Each can be built on a different machine; they meet in
+//! `target/parts`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,8 @@ fn keep(built: &Path, part: PathBuf) -> Result<PathBuf, Error> {
     Ok(part)
 }
 
-/// A directory of parts. Their names contain the version, so that those of an earlier release are never packed.
+/// A directory of parts. Their names contain the version, so that those of an earlier release are
+/// never packed.
 pub(super) struct Parts(pub(super) PathBuf);
 
 impl Parts {
@@ -81,9 +83,5 @@ impl Parts {
 }
 
 fn existing(path: PathBuf) -> Result<PathBuf, Error> {
-    if path.is_file() {
-        Ok(path)
-    } else {
-        Err(Error::MissingPart(path))
-    }
+    if path.is_file() { Ok(path) } else { Err(Error::MissingPart(path)) }
 }

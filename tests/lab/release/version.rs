@@ -9,7 +9,8 @@ use crate::repository;
 /// The directories with a lock file that records the version.
 const WORKSPACES: [&str; 2] = [".", "src/core/plugin/fuzz"];
 
-/// Sets the version in `Cargo.toml` and the lock files, and moves the changelog's unreleased entries to its section.
+/// Sets the version in `Cargo.toml` and the lock files, and moves the changelog's unreleased
+/// entries to its section.
 pub fn prepare(version: &str) -> Result<(), Error> {
     let today = run(&["date", "--utc", "+%F"])?;
     let edit = |file: &str, change: &dyn Fn(&str) -> String| {
@@ -18,9 +19,7 @@ pub fn prepare(version: &str) -> Result<(), Error> {
         fs::write(&path, change(&text)).map_err(failed(&path))
     };
     edit("Cargo.toml", &|text| with_version(text, version))?;
-    edit("CHANGELOG.md", &|text| {
-        with_section(text, version, today.trim())
-    })?;
+    edit("CHANGELOG.md", &|text| with_section(text, version, today.trim()))?;
     for workspace in WORKSPACES {
         let mut update = command(&["cargo", "update", "--workspace"]);
         command::output(update.current_dir(repository::root().join(workspace)))?;
@@ -55,14 +54,16 @@ mod tests {
         let changelog =
             "# Changelog\n\n## Unreleased\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
         let cut = with_section(changelog, "0.2.0", "2026-02-01");
-        let expected = "# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-02-01\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
+        let expected = "# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-02-01\n\n### Added\n\n- \
+                        A.\n\n## 0.1.0 - 2026-01-01\n";
         assert_eq!(cut, expected);
         assert_eq!(with_section(&cut, "0.2.0", "2026-03-01"), expected);
     }
 
     #[test]
     fn the_workspace_gets_the_version_and_no_dependency_does() {
-        let manifest = "[workspace.package]\nversion = \"0.1.0\"\n\n[workspace.dependencies]\nx = { version = \"0.1.0\" }\n";
+        let manifest = "[workspace.package]\nversion = \"0.1.0\"\n\n[workspace.dependencies]\nx = \
+                        { version = \"0.1.0\" }\n";
         let expected = manifest.replacen("0.1.0", "0.2.0", 1);
         assert_eq!(with_version(manifest, "0.2.0"), expected);
     }

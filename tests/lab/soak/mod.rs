@@ -1,6 +1,8 @@
-//! The journal of the soak and of the release gate: each verdict with the commit that it was reached on.
+//! The journal of the soak and of the release gate: each verdict with the commit that it was
+//! reached on.
 //!
-//! Each run appends to a file of its own in the directory of its key, so copying files merges the runs of several machines.
+//! Each run appends to a file of its own in the directory of its key, so copying files merges the
+//! runs of several machines.
 
 mod verdicts;
 
@@ -33,11 +35,13 @@ const OVERRIDES: [&str; 6] = [
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(
-        "verdicts belong to a commit, and this checkout has uncommitted changes. Commit them, or debug with --quick"
+        "verdicts belong to a commit, and this checkout has uncommitted changes. Commit them, or \
+         debug with --quick"
     )]
     Uncommitted,
     #[error(
-        "{0} changes what the tests cover, so their verdicts would not count. Unset it, or debug with --quick"
+        "{0} changes what the tests cover, so their verdicts would not count. Unset it, or debug \
+         with --quick"
     )]
     Overridden(&'static str),
     #[error(
@@ -51,10 +55,7 @@ pub enum Error {
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> Error {
-    move |source| Error::File {
-        path: path.to_owned(),
-        source,
-    }
+    move |source| Error::File { path: path.to_owned(), source }
 }
 
 /// The verdicts for these peers and this architecture.
@@ -74,20 +75,13 @@ pub struct Journal {
 
 impl Journal {
     pub fn open(home: &Home) -> Result<Self, Error> {
-        if let Some(name) = OVERRIDES
-            .into_iter()
-            .find(|name| std::env::var_os(name).is_some())
-        {
+        if let Some(name) = OVERRIDES.into_iter().find(|name| std::env::var_os(name).is_some()) {
             return Err(Error::Overridden(name));
         }
         let commit = repository::commit().ok_or(Error::Uncommitted)?;
         // The commit pins the versions of the peers, except for these two choices.
         let terraform = Cli::Terraform.version_on_path();
-        let source = if prerequisite::is_there("micromamba") {
-            "conda"
-        } else {
-            "source"
-        };
+        let source = if prerequisite::is_there("micromamba") { "conda" } else { "source" };
         let key = format!(
             "{}-{source}-terraform-{}",
             std::env::consts::ARCH,
@@ -101,15 +95,11 @@ impl Journal {
         let commits: BTreeSet<&String> = entries.iter().map(|entry| &entry.commit).collect();
         let change = |old: &String| {
             repository::git(&["merge-base", "--is-ancestor", old, &commit])?;
-            Some((
-                old.clone(),
-                Change::from_git(&["diff", old, &commit], &tests)?,
-            ))
+            Some((old.clone(), Change::from_git(&["diff", old, &commit], &tests)?))
         };
         let changes: BTreeMap<String, Change> = commits.into_iter().filter_map(change).collect();
-        let listed = entries
-            .iter()
-            .filter(|entry| entry.mark == Mark::Listed && entry.commit == commit);
+        let listed =
+            entries.iter().filter(|entry| entry.mark == Mark::Listed && entry.commit == commit);
         let started = UNIX_EPOCH.elapsed().unwrap_or_default();
         Ok(Self {
             own: directory.join(format!("{}.tsv", started.as_nanos())),
@@ -126,16 +116,12 @@ impl Journal {
             let tests: Vec<&str> = self.known.iter().map(String::as_str).collect();
             Change::from_git(&["diff", old, new], &tests).unwrap_or_default()
         };
-        self.earlier
-            .status(test, table.tier(test) == Tier::First, &between)
+        self.earlier.status(test, table.tier(test) == Tier::First, &between)
     }
 
     /// Running a flaky test again would not replace its diagnosis.
     pub(crate) fn has_passed(&self, table: &Table, test: &str) -> bool {
-        matches!(
-            self.status(table, test),
-            Status::Passed { .. } | Status::Flaky
-        )
+        matches!(self.status(table, test), Status::Passed { .. } | Status::Flaky)
     }
 
     /// Records why a test failed before it passed.
@@ -154,13 +140,9 @@ impl Journal {
             return Err(Error::CommitChanged);
         }
         let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
-        let lines = names.iter().map(|name| {
-            format!(
-                "{now_ms}\t{}\t{}\t{name}\t{remark}\n",
-                self.commit,
-                mark.name()
-            )
-        });
+        let lines = names
+            .iter()
+            .map(|name| format!("{now_ms}\t{}\t{}\t{name}\t{remark}\n", self.commit, mark.name()));
         let file = File::options().create(true).append(true).open(&self.own);
         file.and_then(|mut file| file.write_all(lines.collect::<Vec<_>>().concat().as_bytes()))
             .map_err(failed(&self.own))
@@ -169,7 +151,5 @@ impl Journal {
 
 fn read_all(directory: &Path) -> io::Result<String> {
     fs::create_dir_all(directory)?;
-    fs::read_dir(directory)?
-        .map(|entry| Ok(fs::read_to_string(entry?.path())? + "\n"))
-        .collect()
+    fs::read_dir(directory)?.map(|entry| Ok(fs::read_to_string(entry?.path())? + "\n")).collect()
 }

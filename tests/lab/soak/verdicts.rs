@@ -17,13 +17,8 @@ pub enum Mark {
 }
 
 impl Mark {
-    const ALL: [Self; 5] = [
-        Self::Listed,
-        Self::Passed,
-        Self::Skipped,
-        Self::Failed,
-        Self::Diagnosed,
-    ];
+    const ALL: [Self; 5] =
+        [Self::Listed, Self::Passed, Self::Skipped, Self::Failed, Self::Diagnosed];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -95,13 +90,11 @@ impl Verdicts {
         for entry in entries {
             by_test.entry(entry.test.clone()).or_default().push(entry);
         }
-        Self {
-            entries: by_test,
-            changes,
-        }
+        Self { entries: by_test, changes }
     }
 
-    /// `is_first_tier` tests are cheap enough to run again after any change. `between` compares two commits.
+    /// `is_first_tier` tests are cheap enough to run again after any change. `between` compares two
+    /// commits.
     pub(super) fn status(
         &self,
         test: &str,
@@ -129,15 +122,12 @@ impl Verdicts {
         if is_outdated {
             return Status::Outdated(latest.commit.clone());
         }
-        let incident = entries
-            .iter()
-            .rfind(|entry| matches!(entry.mark, Mark::Failed | Mark::Diagnosed));
+        let incident =
+            entries.iter().rfind(|entry| matches!(entry.mark, Mark::Failed | Mark::Diagnosed));
         if let Some(failure) = incident.filter(|entry| entry.mark == Mark::Failed) {
             // Only the first pass after the failure shows whether a change repaired it.
             let mut later = entries.iter().filter(|entry| entry.at_ms >= failure.at_ms);
-            let pass = later
-                .find(|entry| entry.mark == Mark::Passed)
-                .unwrap_or(latest);
+            let pass = later.find(|entry| entry.mark == Mark::Passed).unwrap_or(latest);
             let is_unchanged =
                 |commit: &str| between(&failure.commit, commit).concern(test) == Concern::None;
             if is_unchanged(&pass.commit) && is_unchanged(&latest.commit) {
@@ -151,30 +141,19 @@ impl Verdicts {
         }
     }
 
-    /// Whether a test of the same module failed on `commit` or after it, so that the fix since then was probably for this module.
+    /// Whether a test of the same module failed on `commit` or after it, so that the fix since then
+    /// was probably for this module.
     fn module_has_failed(&self, test: &str, commit: &str) -> bool {
         let module = |name: &str| name.rsplit_once("::").map(|(module, _)| module.to_owned());
-        let siblings = self
-            .entries
-            .iter()
-            .filter(|(name, _)| module(name) == module(test));
+        let siblings = self.entries.iter().filter(|(name, _)| module(name) == module(test));
         let entries: Vec<&Entry> = siblings.flat_map(|(_, entries)| entries).collect();
-        let since = entries
-            .iter()
-            .filter(|entry| entry.commit == commit)
-            .map(|entry| entry.at_ms)
-            .min();
-        entries
-            .iter()
-            .any(|entry| entry.mark == Mark::Failed && Some(entry.at_ms) >= since)
+        let since =
+            entries.iter().filter(|entry| entry.commit == commit).map(|entry| entry.at_ms).min();
+        entries.iter().any(|entry| entry.mark == Mark::Failed && Some(entry.at_ms) >= since)
     }
 
     pub(super) fn has_failed(&self, test: &str) -> bool {
-        self.entries
-            .get(test)
-            .into_iter()
-            .flatten()
-            .any(|entry| entry.mark == Mark::Failed)
+        self.entries.get(test).into_iter().flatten().any(|entry| entry.mark == Mark::Failed)
     }
 }
 
@@ -187,21 +166,13 @@ mod tests {
     /// `new` is the current commit, and `file` has changed in one line since `old`.
     fn status(test: &str, is_first_tier: bool, file: &str, marks: &str) -> Status {
         let change = |from: &str, to: &str| {
-            let numstat = if from == to {
-                String::new()
-            } else {
-                format!("1\t0\t{file}")
-            };
+            let numstat = if from == to { String::new() } else { format!("1\t0\t{file}") };
             Change::parse(&numstat, &[test], &|_| String::new())
         };
         let entry = |(at_ms, words): (usize, &str)| {
             let words: Vec<&str> = words.split(' ').collect();
             let name = words.get(2).unwrap_or(&test);
-            Entry::parse(&format!(
-                "{at_ms}\t{}\t{}\t{name}\tcause",
-                words.first()?,
-                words.get(1)?
-            ))
+            Entry::parse(&format!("{at_ms}\t{}\t{}\t{name}\tcause", words.first()?, words.get(1)?))
         };
         let entries = marks.split(',').enumerate().filter_map(entry).collect();
         let changes = ["old", "new"].map(|commit| (commit.to_owned(), change(commit, "new")));
@@ -209,10 +180,7 @@ mod tests {
     }
 
     fn passed(commit: &str) -> Status {
-        Status::Passed {
-            commit: commit.to_owned(),
-            diagnosis: None,
-        }
+        Status::Passed { commit: commit.to_owned(), diagnosis: None }
     }
 
     #[test]
@@ -227,42 +195,20 @@ mod tests {
         ] {
             assert_eq!(status(TEST, false, file, "old passed"), expected, "{file}");
         }
-        assert_eq!(
-            status("documents::t", true, "docs/index.md", "old passed"),
-            outdated
-        );
-        assert_eq!(
-            status(TEST, false, "Cargo.lock", "other-branch passed"),
-            Status::NotRun
-        );
+        assert_eq!(status("documents::t", true, "docs/index.md", "old passed"), outdated);
+        assert_eq!(status(TEST, false, "Cargo.lock", "other-branch passed"), Status::NotRun);
     }
 
     #[test]
     fn a_small_fix_invalidates_the_simulation_and_the_module_that_failed() {
-        let (fix, outdated) = (
-            "src/etcd/planner/lib.rs",
-            Status::Outdated("old".to_owned()),
-        );
+        let (fix, outdated) = ("src/etcd/planner/lib.rs", Status::Outdated("old".to_owned()));
+        assert_eq!(status("simulation::soak::t", false, fix, "old passed"), outdated);
         assert_eq!(
-            status("simulation::soak::t", false, fix, "old passed"),
+            status(TEST, false, fix, "old failed acceptance::soak::m::u,old passed"),
             outdated
         );
         assert_eq!(
-            status(
-                TEST,
-                false,
-                fix,
-                "old failed acceptance::soak::m::u,old passed"
-            ),
-            outdated
-        );
-        assert_eq!(
-            status(
-                TEST,
-                false,
-                fix,
-                "old passed,old failed acceptance::soak::n::u"
-            ),
+            status(TEST, false, fix, "old passed,old failed acceptance::soak::n::u"),
             passed("old")
         );
     }
@@ -270,10 +216,8 @@ mod tests {
     #[test]
     fn a_pass_after_a_failure_needs_a_fix_or_a_diagnosis() {
         let (docs, fix) = ("docs/index.md", "src/etcd/planner/lib.rs");
-        let diagnosed = Status::Passed {
-            commit: "new".to_owned(),
-            diagnosis: Some("cause".to_owned()),
-        };
+        let diagnosed =
+            Status::Passed { commit: "new".to_owned(), diagnosis: Some("cause".to_owned()) };
         for (file, marks, expected) in [
             (docs, "old passed,old failed", Status::Failed),
             (docs, "new failed,new diagnosed", Status::Failed),
@@ -282,17 +226,9 @@ mod tests {
             (docs, "old failed,new passed", Status::Flaky),
             (fix, "old failed,new passed", passed("new")),
             (docs, "new failed,new passed,new diagnosed", diagnosed),
-            (
-                docs,
-                "new failed,new diagnosed,new failed,new passed",
-                Status::Flaky,
-            ),
+            (docs, "new failed,new diagnosed,new failed,new passed", Status::Flaky),
         ] {
-            assert_eq!(
-                status(TEST, false, file, marks),
-                expected,
-                "{file}: {marks}"
-            );
+            assert_eq!(status(TEST, false, file, marks), expected, "{file}: {marks}");
         }
     }
 }

@@ -75,13 +75,7 @@ pub struct Finished {
 
 impl Finished {
     fn new(name: String, time: Duration, verdict: Verdict) -> Self {
-        Self {
-            name,
-            time,
-            verdict,
-            has_own_process: false,
-            needs: BTreeSet::new(),
-        }
+        Self { name, time, verdict, has_own_process: false, needs: BTreeSet::new() }
     }
 
     pub(crate) fn not_run(name: String, reason: &str) -> Self {
@@ -140,62 +134,39 @@ pub(crate) fn list<'a>(
     for program in programs {
         let text = command::output(&mut start(program, &["--list", "--format=terse"]))?;
         let paths = text.lines().filter_map(|line| line.strip_suffix(": test"));
-        tests.extend(paths.map(|path| Test {
-            program,
-            path: path.to_owned(),
-        }));
+        tests.extend(paths.map(|path| Test { program, path: path.to_owned() }));
     }
     Ok(tests)
 }
 
-/// Runs tests of one binary in one process, without retries. If it times out, the tests without a result have failed.
+/// Runs tests of one binary in one process, without retries. If it times out, the tests without a
+/// result have failed.
 pub(crate) fn run_together(
     tests: &[Test<'_>],
     selection: &Selection,
     prepare: Prepare<'_>,
 ) -> Result<Vec<Finished>, Error> {
-    let Some(timeout) = tests
-        .iter()
-        .map(|test| selection.timeout(&test.name()))
-        .max()
-    else {
+    let Some(timeout) = tests.iter().map(|test| selection.timeout(&test.name())).max() else {
         return Ok(Vec::new());
     };
     let program = tests[0].program;
-    let mut command = start(
-        program,
-        &[
-            "-Zunstable-options",
-            "--report-time",
-            "--include-ignored",
-            "--exact",
-        ],
-    );
-    // libtest reports the time of each test only with this variable. `rust-toolchain.toml` pins the format.
-    command
-        .args(tests.iter().map(|test| &test.path))
-        .env("RUSTC_BOOTSTRAP", "1");
+    let mut command =
+        start(program, &["-Zunstable-options", "--report-time", "--include-ignored", "--exact"]);
+    // libtest reports the time of each test only with this variable. `rust-toolchain.toml` pins the
+    // format.
+    command.args(tests.iter().map(|test| &test.path)).env("RUSTC_BOOTSTRAP", "1");
     let argv = program.binary.display().to_string();
     let started = Instant::now();
-    let (status, text) =
-        output::capture(prepare(command), false, timeout).map_err(|source| Error::Run {
-            argv: argv.clone(),
-            source,
-        })?;
+    let (status, text) = output::capture(prepare(command), false, timeout)
+        .map_err(|source| Error::Run { argv: argv.clone(), source })?;
     let mut finished = output::results(&program.suite, &text);
     if status.is_none() {
         let mut names: Vec<String> = tests.iter().map(Test::name).collect();
         names.retain(|name| finished.iter().all(|test| test.name != *name));
-        finished.extend(
-            names
-                .into_iter()
-                .map(|name| Finished::new(name, timeout, Verdict::Failed)),
-        );
+        finished
+            .extend(names.into_iter().map(|name| Finished::new(name, timeout, Verdict::Failed)));
     }
-    let label = status.map_or(
-        "TIMED OUT",
-        |status| if status.success() { "ok" } else { "FAILED" },
-    );
+    let label = status.map_or("TIMED OUT", |status| if status.success() { "ok" } else { "FAILED" });
     progress::log(&format!(
         "{label} {}: {} tests ({:.1} s)",
         program.suite,
@@ -215,7 +186,8 @@ pub(crate) fn run_together(
     Ok(finished)
 }
 
-/// Runs a formatter or a linter, and shows its output. `argv` is the command as a developer would type it.
+/// Runs a formatter or a linter, and shows its output. `argv` is the command as a developer would
+/// type it.
 pub(crate) fn check(argv: String, command: Command) -> Result<(), Error> {
     match output::capture(command, true, CHECK_TIMEOUT) {
         Ok((Some(status), _)) if status.success() => Ok(()),
@@ -238,7 +210,8 @@ mod tests {
     use super::*;
     use crate::tier::{Installer, Table, Tier};
 
-    /// A test binary whose tests write the notes in `<test>.notes`, and fail once for each line of `<test>.failures`.
+    /// A test binary whose tests write the notes in `<test>.notes`, and fail once for each line of
+    /// `<test>.failures`.
     const SCRIPT: &str = r#"
 case "$1" in
   --list) printf '%s: test\n' first second ;;
@@ -254,7 +227,8 @@ esac
         for (name, text) in files {
             fs::write(directory.join(name), text).expect("a file");
         }
-        // Another process writes it: a file that this one holds open for writing cannot be executed.
+        // Another process writes it: a file that this one holds open for writing cannot be
+        // executed.
         let binary = directory.join("tests");
         let write = r#"printf '#!/bin/sh%s' "$1" >"$0" && chmod 755 "$0""#;
         command::run(&["sh", "-c", write, &binary.display().to_string(), SCRIPT])
@@ -303,10 +277,7 @@ esac
     fn retries_a_test_on_hosts_once() {
         let booted = ("first.notes", "booted-hosts\n");
         let once = verdicts(&[booted, ("first.failures", "1\n")]);
-        assert!(
-            matches!(once[..], [Verdict::Flaky(_), Verdict::Passed]),
-            "{once:?}"
-        );
+        assert!(matches!(once[..], [Verdict::Flaky(_), Verdict::Passed]), "{once:?}");
         let twice = verdicts(&[booted, ("first.failures", "1\n2\n")]);
         assert_eq!(twice, [Verdict::Failed, Verdict::Passed]);
     }
@@ -346,16 +317,9 @@ esac
     fn a_test_does_not_start_while_its_peer_is_being_installed() {
         let (directory, mut selection) = (tempfile::tempdir().expect("a directory"), selection());
         selection.deadline = Some(Instant::now() + Duration::from_secs(1));
-        let finished = run(
-            directory.path(),
-            &[],
-            &selection,
-            &Installer::new([&"peer".to_owned()]),
-        );
-        let second = finished
-            .iter()
-            .find(|test| test.name == "suite::second")
-            .expect("a result");
+        let finished =
+            run(directory.path(), &[], &selection, &Installer::new([&"peer".to_owned()]));
+        let second = finished.iter().find(|test| test.name == "suite::second").expect("a result");
         assert_eq!(second.verdict, Verdict::NotRun(OUT_OF_TIME.to_owned()));
     }
 }

@@ -17,7 +17,8 @@ pub(super) enum Note {
     Skipped(String),
 }
 
-/// Reports that this test does not run in full. The runner counts it as skipped and lists the reason.
+/// Reports that this test does not run in full. The runner counts it as skipped and lists the
+/// reason.
 pub fn skip(reason: &str) {
     let line = format!("{SKIPPED}{reason}");
     if !append(&line) {

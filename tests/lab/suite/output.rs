@@ -10,8 +10,9 @@ use crate::process::Process;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Runs a command and returns its standard output and standard error as one text. With `streams`, both go to this
-/// process's standard error instead. After `timeout`, it is killed with its descendants, and has no status.
+/// Runs a command and returns its standard output and standard error as one text. With `streams`,
+/// both go to this process's standard error instead. After `timeout`, it is killed with its
+/// descendants, and has no status.
 pub(super) fn capture(
     mut command: Command,
     streams: bool,
@@ -36,9 +37,7 @@ pub(super) fn capture(
         let descendants = process.map(|process| process.descendants());
         child.kill()?;
         for process in descendants.unwrap_or_default() {
-            process
-                .kill(Duration::from_secs(30))
-                .map_err(io::Error::other)?;
+            process.kill(Duration::from_secs(30)).map_err(io::Error::other)?;
         }
         child.wait()?;
     }
@@ -63,13 +62,10 @@ pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
             "ignored" => Verdict::Skipped(rest.to_owned()),
             _ => return None,
         };
-        Some(Finished::new(
-            format!("{suite}::{path}"),
-            seconds.unwrap_or_default(),
-            verdict,
-        ))
+        Some(Finished::new(format!("{suite}::{path}"), seconds.unwrap_or_default(), verdict))
     };
-    // What follows repeats the output of failed tests, which may contain the lines of another test binary.
+    // What follows repeats the output of failed tests, which may contain the lines of another test
+    // binary.
     let lines = text.lines().take_while(|line| *line != "failures:");
     lines.filter_map(result).collect()
 }
@@ -83,16 +79,13 @@ mod tests {
         let hung = crate::command::command(&["sh", "-c", "sleep 600 & echo $!; wait"]);
         let (status, text) = capture(hung, false, Duration::from_secs(3)).expect("it starts");
         assert_eq!(status, None);
-        assert_eq!(
-            Process::of(text.trim().parse().expect("a process ID")),
-            None
-        );
+        assert_eq!(Process::of(text.trim().parse().expect("a process ID")), None);
     }
 
     #[test]
     fn parses_verdicts_and_times() {
-        let text = "running 3 tests\ntest a::b ... ok <1.500s>\ntest c - should panic ... FAILED <0.250s>\n\
-                    test d ... ignored\n\nfailures:\ntest nested ... ok <0.1s>\n";
+        let text = "running 3 tests\ntest a::b ... ok <1.500s>\ntest c - should panic ... FAILED \
+                    <0.250s>\ntest d ... ignored\n\nfailures:\ntest nested ... ok <0.1s>\n";
         let found: Vec<_> = results("s", text)
             .into_iter()
             .map(|test| (test.name, test.time.as_millis(), test.verdict))

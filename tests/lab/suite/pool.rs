@@ -1,5 +1,5 @@
-//! Runs each test in its own process, several at a time. A test that booted hosts is retried once, alone, if it fails
-//! before its timeout.
+//! Runs each test in its own process, several at a time. A test that booted hosts is retried once,
+//! alone, if it fails before its timeout.
 
 use std::fs;
 use std::num::NonZero;
@@ -29,8 +29,8 @@ pub(crate) struct Pool<'a> {
 }
 
 impl Pool<'_> {
-    /// Starts the tests in the given order, each as soon as its needs are installed. A single test shows its output and is
-    /// not retried, because it is being debugged.
+    /// Starts the tests in the given order, each as soon as its needs are installed. A single test
+    /// shows its output and is not retried, because it is being debugged.
     pub(crate) fn run(&self, tests: &[Test<'_>]) -> Result<Vec<Finished>, Error> {
         let is_single = tests.len() == 1 && !self.selection.filters().is_empty();
         let queue = Mutex::new(tests.iter().collect::<Vec<_>>());
@@ -42,10 +42,7 @@ impl Pool<'_> {
                         let result = installed
                             .map_err(Error::Need)
                             .and_then(|()| self.attempt(test, is_single));
-                        if result
-                            .as_ref()
-                            .is_err_and(|error| !matches!(error, Error::Need(_)))
-                        {
+                        if result.as_ref().is_err_and(|error| !matches!(error, Error::Need(_))) {
                             lock(&queue).clear();
                         }
                         lock(&attempts).push((test, result));
@@ -53,20 +50,15 @@ impl Pool<'_> {
                 });
             }
         });
-        let mut results: Vec<_> = lock(&queue)
-            .iter()
-            .map(|test| Finished::not_run(test.name(), OUT_OF_TIME))
-            .collect();
+        let mut results: Vec<_> =
+            lock(&queue).iter().map(|test| Finished::not_run(test.name(), OUT_OF_TIME)).collect();
         // Once the run has failed, further retries would only delay the report.
         let mut has_failed = false;
         for (test, result) in lock(&attempts).drain(..) {
             let (mut finished, may_retry) = match result {
                 Err(Error::Need(reason)) => {
                     progress::log(&format!("FAILED {}: {reason}", test.name()));
-                    (
-                        Finished::new(test.name(), Duration::ZERO, Verdict::Failed),
-                        false,
-                    )
+                    (Finished::new(test.name(), Duration::ZERO, Verdict::Failed), false)
                 }
                 result => result?,
             };
@@ -80,10 +72,8 @@ impl Pool<'_> {
                 // The diagnosis needs the output of the failure.
                 let log = self.log(&finished.name);
                 let kept = log.with_extension("failed");
-                fs::rename(&log, &kept).map_err(|source| Error::Run {
-                    argv: finished.name,
-                    source,
-                })?;
+                fs::rename(&log, &kept)
+                    .map_err(|source| Error::Run { argv: finished.name, source })?;
                 finished = self.attempt(test, false)?.0;
                 finished.verdict = if finished.verdict == Verdict::Passed {
                     Verdict::Flaky(kept)
@@ -97,7 +87,8 @@ impl Pool<'_> {
         Ok(results)
     }
 
-    /// Waits for the first test whose needs are installed or have failed to. `None` if no test is left, or no time.
+    /// Waits for the first test whose needs are installed or have failed to. `None` if no test is
+    /// left, or no time.
     fn next<'a, 'b>(
         &self,
         queue: &Mutex<Vec<&'a Test<'b>>>,
@@ -105,14 +96,10 @@ impl Pool<'_> {
         while !self.selection.is_out_of_time() {
             let mut tests = lock(queue);
             tests.first()?;
-            let installed = |test: &Test<'_>| {
-                self.installer
-                    .result(self.selection.table.needs(&test.name()))
-            };
-            let ready = tests
-                .iter()
-                .enumerate()
-                .find_map(|(index, test)| Some((index, installed(test)?)));
+            let installed =
+                |test: &Test<'_>| self.installer.result(self.selection.table.needs(&test.name()));
+            let ready =
+                tests.iter().enumerate().find_map(|(index, test)| Some((index, installed(test)?)));
             if let Some((index, result)) = ready {
                 return Some((tests.remove(index), result));
             }
@@ -126,16 +113,14 @@ impl Pool<'_> {
         self.logs.join(test.replace('/', "-"))
     }
 
-    /// Runs a test once, and returns whether a failure may be retried. With `streams`, its output is shown instead of saved.
+    /// Runs a test once, and returns whether a failure may be retried. With `streams`, its output
+    /// is shown instead of saved.
     fn attempt(&self, test: &Test<'_>, streams: bool) -> Result<(Finished, bool), Error> {
         // An ignored test would exit with code 0 and count as passed.
         let arguments = ["--exact", &test.path, "--include-ignored", "--nocapture"];
         let mut command = (self.prepare)(start(test.program, &arguments));
         let (name, argv) = (test.name(), command::shown(&command));
-        let failed = |source| Error::Run {
-            argv: argv.clone(),
-            source,
-        };
+        let failed = |source| Error::Run { argv: argv.clone(), source };
         let notes = tempfile::NamedTempFile::new().map_err(failed)?;
         command.env(note::VARIABLE, notes.path());
         let started = Instant::now();
@@ -143,11 +128,7 @@ impl Pool<'_> {
             output::capture(command, streams, self.selection.timeout(&name)).map_err(failed)?;
         fs::write(self.log(&name), &printed).map_err(failed)?;
         let has_passed = status.is_some_and(|status| status.success());
-        let verdict = if has_passed {
-            Verdict::Passed
-        } else {
-            Verdict::Failed
-        };
+        let verdict = if has_passed { Verdict::Passed } else { Verdict::Failed };
         let (mut finished, mut booted_hosts) =
             (Finished::new(name, started.elapsed(), verdict), false);
         finished.has_own_process = true;
@@ -165,11 +146,7 @@ impl Pool<'_> {
             Verdict::Failed => "FAILED",
             _ => "ok",
         };
-        progress::log(&format!(
-            "{label} {} ({:.1} s)",
-            finished.name,
-            finished.time.as_secs_f64()
-        ));
+        progress::log(&format!("{label} {} ({:.1} s)", finished.name, finished.time.as_secs_f64()));
         if !has_passed && !streams {
             progress::pass_on(&printed);
         }

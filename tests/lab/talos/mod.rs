@@ -1,7 +1,8 @@
 //! Real Talos nodes in container mode, on two bridges without an uplink.
 //!
-//! A site is one network, mount and PID namespace, so nothing in it outlives its first process. Nodes run machined,
-//! containerd and etcd. They cannot install Talos or run Kubernetes: `talosctl.sh` and `site.sh` hold the stand-ins.
+//! A site is one network, mount and PID namespace, so nothing in it outlives its first process.
+//! Nodes run machined, containerd and etcd. They cannot install Talos or run Kubernetes:
+//! `talosctl.sh` and `site.sh` hold the stand-ins.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -71,15 +72,11 @@ impl Site {
         let stand_ins = directory.path().join("bin");
         fs::create_dir(&stand_ins)?;
         fs::copy(script("talosctl.sh"), stand_ins.join("talosctl"))?;
-        fs::set_permissions(
-            stand_ins.join("talosctl"),
-            fs::Permissions::from_mode(0o755),
-        )?;
+        fs::set_permissions(stand_ins.join("talosctl"), fs::Permissions::from_mode(0o755))?;
 
         // The minor version that Talos 1.11 ships.
-        let etcd = Program::named("etcd")?
-            .into_iter()
-            .find(|etcd| etcd.version.starts_with("3.6."));
+        let etcd =
+            Program::named("etcd")?.into_iter().find(|etcd| etcd.version.starts_with("3.6."));
         let servers = [
             binaries("registry")?,
             binaries("discovery-service")?,
@@ -100,10 +97,7 @@ impl Site {
         let mut unshare = command(&["unshare", "--net", "--mount-proc", "--pid", "--kill-child"]);
         unshare.arg("sh").arg(script("site.sh"));
         unshare.envs(environment.iter().cloned());
-        let mut holder = unshare
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()?;
+        let mut holder = unshare.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let mut line = String::new();
         let output = holder.stdout.take().expect("the output is piped");
         BufReader::new(output).read_line(&mut line)?;
@@ -148,7 +142,9 @@ impl Site {
         serde_json::json!({
             "machine": {
                 "time": {"disabled": true},
-                "registries": {"mirrors": {"*": {"endpoints": [service(5000)], "skipFallback": true}}},
+                "registries": {
+                    "mirrors": {"*": {"endpoints": [service(5000)], "skipFallback": true}}
+                },
             },
             "cluster": {"discovery": {"registries": {"service": {"endpoint": service(3000)}}}},
         })
@@ -161,10 +157,7 @@ impl Site {
         command::copy_environment(outside, &mut inside);
         let path = outside.get_envs().find(|(name, _)| *name == "PATH");
         let stand_ins = [self.directory.path().join("bin")];
-        inside.env(
-            "PATH",
-            path_with(stand_ins, path.and_then(|(_, path)| path)),
-        );
+        inside.env("PATH", path_with(stand_ins, path.and_then(|(_, path)| path)));
         if let Some(directory) = outside.get_current_dir() {
             inside.current_dir(directory);
         }

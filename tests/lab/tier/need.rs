@@ -1,6 +1,7 @@
 //! What a test needs besides the build, and its installation ahead of the test.
 //!
-//! A test also installs whatever it finds missing, so a need that the table omits costs time, not correctness.
+//! A test also installs whatever it finds missing, so a need that the table omits costs time, not
+//! correctness.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -60,13 +61,11 @@ impl<'a> Need<'a> {
 }
 
 pub(crate) fn needs_root(name: &str) -> bool {
-    matches!(
-        Need::named(name),
-        Need::Hosts(_) | Need::Workstation | Need::Root
-    )
+    matches!(Need::named(name), Need::Hosts(_) | Need::Workstation | Need::Root)
 }
 
-/// Why this machine cannot provide a need. `no_hosts` is the reason why it cannot boot hosts, if there is one.
+/// Why this machine cannot provide a need. `no_hosts` is the reason why it cannot boot hosts, if
+/// there is one.
 pub(crate) fn why_unavailable(home: &Home, name: &str, no_hosts: Option<&str>) -> Option<String> {
     let need = Need::named(name);
     match need {
@@ -78,10 +77,9 @@ pub(crate) fn why_unavailable(home: &Home, name: &str, no_hosts: Option<&str>) -
         // The tests without hosts run in a root that has it.
         Need::Tool(name) if no_hosts.is_none() && prerequisite::is_in_test_root(name) => None,
         // Without Go, this only downloads.
-        Need::Programs(_) | Need::Tool(_) => need
-            .install(home)
-            .err()
-            .map(|error| command::causes(&*error)),
+        Need::Programs(_) | Need::Tool(_) => {
+            need.install(home).err().map(|error| command::causes(&*error))
+        }
     }
 }
 
@@ -97,18 +95,15 @@ impl Installer {
     pub(crate) fn new<'a>(needs: impl IntoIterator<Item = &'a String>) -> Self {
         let mut installer = Self::default();
         for need in needs {
-            if installer
-                .results
-                .insert(need.clone(), OnceLock::new())
-                .is_none()
-            {
+            if installer.results.insert(need.clone(), OnceLock::new()).is_none() {
                 installer.order.push(need.clone());
             }
         }
         installer
     }
 
-    /// Starts no installation once `is_stopped`. Roots wait for the network and compilers for the processor, so they overlap.
+    /// Starts no installation once `is_stopped`. Roots wait for the network and compilers for the
+    /// processor, so they overlap.
     pub(crate) fn run(&self, home: &Home, is_stopped: &(dyn Fn() -> bool + Sync)) {
         let install = |compiles: bool| {
             for name in &self.order {

@@ -1,4 +1,5 @@
-//! `tests/tiers.tsv`. Each row has a tier, a cost in seconds, a name, and the needs separated by spaces.
+//! `tests/tiers.tsv`. Each row has a tier, a cost in seconds, a name, and the needs separated by
+//! spaces.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -50,12 +51,9 @@ impl Table {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let mut rows = BTreeMap::new();
         for (index, line) in text.lines().enumerate() {
-            let invalid = |problem| Error::Row {
-                line: index + 1,
-                problem,
-            };
-            let (tier, seconds, name, needs) = match &line.split_whitespace().collect::<Vec<_>>()[..]
-            {
+            let invalid = |problem| Error::Row { line: index + 1, problem };
+            let words: Vec<_> = line.split_whitespace().collect();
+            let (tier, seconds, name, needs) = match &words[..] {
                 [] => continue,
                 [first, ..] if first.starts_with('#') => continue,
                 [tier, seconds, name, needs @ ..] => (*tier, *seconds, *name, needs.to_vec()),
@@ -65,7 +63,8 @@ impl Table {
             let tier = tier.ok_or_else(|| invalid("the tier must be first, full, gate or soak"))?;
             if tier.is_soak() != is_in_soak_module(name) {
                 return Err(invalid(
-                    "the tiers gate and soak are for the tests in a `soak` module, and only for those",
+                    "the tiers gate and soak are for the tests in a `soak` module, and only for \
+                     those",
                 ));
             }
             let row = Row {
@@ -84,9 +83,7 @@ impl Table {
 
     /// The test's own row, or else that of its longest prefix, with the row's name.
     pub fn find(&self, test: &str) -> Option<(&String, &Row)> {
-        let prefixes = test
-            .rmatch_indices("::")
-            .map(|(index, _)| &test[..index + 2]);
+        let prefixes = test.rmatch_indices("::").map(|(index, _)| &test[..index + 2]);
         let mut names = std::iter::once(test).chain(prefixes);
         let found = names.find_map(|name| self.0.get_key_value(name));
         found.filter(|(_, row)| row.tier.is_soak() == is_in_soak_module(test))
@@ -94,11 +91,7 @@ impl Table {
 
     /// A test without a row is never in the first tier.
     pub fn tier(&self, test: &str) -> Tier {
-        let default = if is_in_soak_module(test) {
-            Tier::Soak
-        } else {
-            Tier::Full
-        };
+        let default = if is_in_soak_module(test) { Tier::Soak } else { Tier::Full };
         self.find(test).map_or(default, |(_, row)| row.tier)
     }
 
@@ -106,22 +99,18 @@ impl Table {
         self.find(test).into_iter().flat_map(|(_, row)| &row.needs)
     }
 
-    /// A line for each test without a row, and each row without a test. Those of `tests` that are in `separate` have their
-    /// own process, and need their own row. Rows are optional for the soak.
+    /// A line for each test without a row, and each row without a test. Those of `tests` that are
+    /// in `separate` have their own process, and need their own row. Rows are optional for the
+    /// soak.
     pub(crate) fn mismatches(&self, tests: &[String], separate: &[String]) -> Vec<String> {
         let lacks_row = |test: &&String| {
             let row = self.find(test).map(|(name, _)| name);
             !is_in_soak_module(test)
                 && (row.is_none() || (row != Some(test) && separate.contains(test)))
         };
-        let used: BTreeSet<&String> = tests
-            .iter()
-            .filter_map(|test| Some(self.find(test)?.0))
-            .collect();
-        let missing = tests
-            .iter()
-            .filter(lacks_row)
-            .map(|test| format!("{test} has no row"));
+        let used: BTreeSet<&String> =
+            tests.iter().filter_map(|test| Some(self.find(test)?.0)).collect();
+        let missing = tests.iter().filter(lacks_row).map(|test| format!("{test} has no row"));
         let unused = self.0.keys().filter(|name| !used.contains(name));
         missing
             .chain(unused.map(|name| format!("{name} matches no test: delete its row")))
@@ -135,8 +124,8 @@ impl Table {
         Some(format!("{test} also needs {need}"))
     }
 
-    /// Records the cost and the needs of a test that passed. A test without its own process counts towards the row of its
-    /// prefix, whose sum is in `sums`.
+    /// Records the cost and the needs of a test that passed. A test without its own process counts
+    /// towards the row of its prefix, whose sum is in `sums`.
     pub fn record(
         &mut self,
         test: &str,
@@ -148,18 +137,12 @@ impl Table {
             (Some(_), _) => (test.to_owned(), self.tier(test)),
             (None, Some((name, row))) => (name.clone(), row.tier),
             (None, None) if is_in_soak_module(test) => (test.to_owned(), Tier::Soak),
-            (None, None) => (
-                format!("{}::", test.split("::").next().unwrap_or(test)),
-                Tier::First,
-            ),
+            (None, None) => (format!("{}::", test.split("::").next().unwrap_or(test)), Tier::First),
         };
         let sum = sums.entry(name.clone()).or_default();
         *sum += seconds;
-        let row = self.0.entry(name).or_insert_with(|| Row {
-            tier,
-            seconds: 0,
-            needs: BTreeSet::new(),
-        });
+        let row =
+            self.0.entry(name).or_insert_with(|| Row { tier, seconds: 0, needs: BTreeSet::new() });
         row.seconds = Duration::from_secs_f64(sum.round()).as_secs();
         row.needs.extend(needs.into_iter().flatten().cloned());
     }
@@ -170,15 +153,7 @@ impl fmt::Display for Table {
         formatter.write_str(HEADER)?;
         let mut rows: Vec<_> = self.0.iter().collect();
         rows.sort_by_key(|(_, row)| row.tier);
-        for (
-            name,
-            Row {
-                tier,
-                seconds,
-                needs,
-            },
-        ) in rows
-        {
+        for (name, Row { tier, seconds, needs }) in rows {
             let needs: Vec<&str> = needs.iter().map(String::as_str).collect();
             let line = format!("{}\t{seconds}\t{name}\t{}", tier.name(), needs.join(" "));
             writeln!(formatter, "{}", line.trim_end())?;
@@ -191,7 +166,8 @@ impl fmt::Display for Table {
 mod tests {
     use super::*;
 
-    /// The most seconds that the rows of a tier may have together. Make room by moving a test to a later tier.
+    /// The most seconds that the rows of a tier may have together. Make room by moving a test to a
+    /// later tier.
     const BUDGETS: [(Tier, u64); 2] = [(Tier::First, 1500), (Tier::Gate, 7200)];
 
     /// What the first tier may install. Building any other peer from source takes minutes.
@@ -217,10 +193,7 @@ mod tests {
         let rows = |tier| table.0.iter().filter(move |(_, row)| row.tier == tier);
         for (tier, budget) in BUDGETS {
             let seconds: u64 = rows(tier).map(|(_, row)| row.seconds).sum();
-            assert!(
-                (1..=budget).contains(&seconds),
-                "{tier:?}: {seconds} s of {budget} s"
-            );
+            assert!((1..=budget).contains(&seconds), "{tier:?}: {seconds} s of {budget} s");
         }
         for (name, row) in rows(Tier::First) {
             for need in &row.needs {
@@ -243,20 +216,14 @@ mod tests {
         ] {
             assert_eq!(table.tier(test), tier, "{test}");
         }
-        assert_eq!(
-            Table::parse(&table.to_string()).expect("a table").0,
-            table.0
-        );
+        assert_eq!(Table::parse(&table.to_string()).expect("a table").0, table.0);
     }
 
     #[test]
     fn a_new_test_with_its_own_process_needs_a_row_and_is_recorded_in_the_full_tier() {
         let mut table = Table::parse("first 9 unit::\nfirst 1 hosts::old").expect("a table");
         let tests = ["unit::a", "hosts::new", "hosts::soak::long"].map(str::to_owned);
-        let expected = [
-            "hosts::new has no row",
-            "hosts::old matches no test: delete its row",
-        ];
+        let expected = ["hosts::new has no row", "hosts::old matches no test: delete its row"];
         assert_eq!(table.mismatches(&tests, &tests[1..]), expected);
         let (needs, mut sums) = (BTreeSet::from(["etcd".to_owned()]), BTreeMap::new());
         assert!(table.unrecorded("hosts::old", &needs).is_some());
@@ -265,9 +232,7 @@ mod tests {
             table.record(test, 1.0, None, &mut sums);
         }
         assert!(
-            table
-                .to_string()
-                .ends_with("first\t2\tunit::\nfull\t5\thosts::new\tetcd\n"),
+            table.to_string().ends_with("first\t2\tunit::\nfull\t5\thosts::new\tetcd\n"),
             "{table}"
         );
     }

@@ -27,7 +27,8 @@ pub enum Image {
     Selinux,
     /// The plain amd64 image with fapolicyd, whose service is masked.
     Fapolicyd,
-    /// An amd64 image that boots from the BIOS and runs cloud-init: the one in [`CLOUD_IMAGE_VARIABLE`], if that is set.
+    /// An amd64 image that boots from the BIOS and runs cloud-init: the one in
+    /// [`CLOUD_IMAGE_VARIABLE`], if that is set.
     Cloud,
 }
 
@@ -39,7 +40,8 @@ impl Image {
         }
     }
 
-    /// The disk, which is never written. Beside one that the lab built are `kernel` and `initramfs`.
+    /// The disk, which is never written. Beside one that the lab built are `kernel` and
+    /// `initramfs`.
     pub(super) fn ensure(self, home: &Home) -> Result<PathBuf, Error> {
         let (kind, packages): (&str, &[&str]) = match self {
             Self::Plain(_) => ("plain", &[]),

@@ -1,5 +1,6 @@
-//! Virtual machines on a lab's bridge, for what containers cannot show: power loss, a clock of their own, `SELinux`, another
-//! architecture and cloud images. QEMU emulates them in software, so they need no KVM and are slow.
+//! Virtual machines on a lab's bridge, for what containers cannot show: power loss, a clock of
+//! their own, `SELinux`, another architecture and cloud images. QEMU emulates them in software, so
+//! they need no KVM and are slow.
 
 mod image;
 mod qemu;
@@ -114,7 +115,8 @@ impl Vm {
         }
     }
 
-    /// Runs a script with `sh -e` as root, over SSH. Returns its output without the last line break.
+    /// Runs a script with `sh -e` as root, over SSH. Returns its output without the last line
+    /// break.
     pub fn shell(&self, script: &str) -> Result<String, Error> {
         let output = command::output(&mut self.command(script))?;
         Ok(output.trim_end_matches('\n').to_owned())
@@ -145,12 +147,11 @@ impl Vm {
         ssh
     }
 
-    /// Kills QEMU. The guest loses its page cache, and keeps what it has sent to its disk. Does nothing if it is off.
+    /// Kills QEMU. The guest loses its page cache, and keeps what it has sent to its disk. Does
+    /// nothing if it is off.
     pub fn cut_power(&mut self) -> Result<(), Error> {
         if let Some(mut qemu) = self.qemu.take() {
-            qemu.kill()
-                .and_then(|()| qemu.wait())
-                .map_err(Error::Qemu)?;
+            qemu.kill().and_then(|()| qemu.wait()).map_err(Error::Qemu)?;
         }
         Ok(())
     }

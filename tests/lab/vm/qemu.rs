@@ -12,10 +12,12 @@ pub(super) fn attach_script(bridge: &str) -> String {
     format!("ip link set dev \"$1\" master {bridge} up")
 }
 
-/// Without periodic writeback, data that no process syncs stays in the guest's page cache until the power is cut. The other
-/// arguments save CPU time.
-const KERNEL_ARGUMENTS: &str = "sysctl.vm.dirty_writeback_centisecs=0 sysctl.vm.dirty_background_ratio=60 \
-    sysctl.vm.dirty_ratio=80 quiet mitigations=off cryptomgr.notests no_timer_check init_on_alloc=0 nosoftlockup";
+/// Without periodic writeback, data that no process syncs stays in the guest's page cache until the
+/// power is cut. The other arguments save CPU time.
+const KERNEL_ARGUMENTS: &str = "sysctl.vm.dirty_writeback_centisecs=0 \
+                                sysctl.vm.dirty_background_ratio=60 sysctl.vm.dirty_ratio=80 \
+                                quiet mitigations=off cryptomgr.notests no_timer_check \
+                                init_on_alloc=0 nosoftlockup";
 
 /// Runs in the directory of the machine. `base` is the disk of its image.
 pub(super) fn start(image: Image, base: &Path, mac_address: &str) -> Command {
@@ -25,10 +27,9 @@ pub(super) fn start(image: Image, base: &Path, mac_address: &str) -> Command {
         // Some distributions need x86-64-v3.
         (Image::Cloud, _) => ("qemu-system-x86_64 -machine q35 -cpu max", "ttyS0"),
         (_, Architecture::Amd64) => ("qemu-system-x86_64 -machine q35 -cpu qemu64", "ttyS0"),
-        (_, Architecture::Arm64) => (
-            "qemu-system-aarch64 -machine virt -cpu cortex-a57",
-            "ttyAMA0",
-        ),
+        (_, Architecture::Arm64) => {
+            ("qemu-system-aarch64 -machine virt -cpu cortex-a57", "ttyAMA0")
+        }
     };
     qemu.args(machine.split(' '))
         .args(["-accel", "tcg", "-m", "2048", "-nodefaults"])
@@ -37,9 +38,7 @@ pub(super) fn start(image: Image, base: &Path, mac_address: &str) -> Command {
         .args(["-device", "virtio-rng-pci"])
         .args(["-netdev", "tap,id=lab,script=./attach,downscript=no"])
         .arg("-device")
-        .arg(format!(
-            "virtio-net-pci,netdev=lab,romfile=,mac={mac_address}"
-        ));
+        .arg(format!("virtio-net-pci,netdev=lab,romfile=,mac={mac_address}"));
     if image == Image::Cloud {
         // The serial number selects the data source, so that cloud-init probes no metadata service.
         qemu.args(["-smbios", "type=1,serial=ds=nocloud", "-drive"])

@@ -23,7 +23,8 @@ pub(super) struct Seed<'a> {
 }
 
 impl Seed<'_> {
-    /// Writes `directory/initramfs`: the image's, followed by the files that its `init` copies to the disk.
+    /// Writes `directory/initramfs`: the image's, followed by the files that its `init` copies to
+    /// the disk.
     pub(super) fn write_initramfs(&self, image: &Path, directory: &Path) -> Result<(), Error> {
         const UUID: &str = "/proc/sys/kernel/random/uuid";
         const APPEND: &str = r#"{ cat "$1"; find . | cpio --quiet -o -H newc; } >../initramfs"#;
@@ -44,7 +45,8 @@ impl Seed<'_> {
         Ok(())
     }
 
-    /// Writes `directory/seed`, for cloud-init's `NoCloud` data source. The network has no default route.
+    /// Writes `directory/seed`, for cloud-init's `NoCloud` data source. The network has no default
+    /// route.
     pub(super) fn write_no_cloud(&self, directory: &Path) -> Result<(), Error> {
         let meta_data = json!({"instance-id": self.host_name, "local-hostname": self.host_name});
         let user_data = json!({

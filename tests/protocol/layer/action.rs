@@ -53,15 +53,13 @@ async fn invoke(
 
 /// The message of a progress event, or the errors of the completion.
 async fn next(events: &mut Streaming<Event>) -> Result<String, Failure> {
-    Ok(
-        match events.message().await?.and_then(|event| event.r#type) {
-            Some(event::Type::Progress(progress)) => progress.message,
-            Some(event::Type::Completed(end)) => {
-                format!("completed{}", errors(&end.diagnostics).concat())
-            }
-            None => "end of stream".to_owned(),
-        },
-    )
+    Ok(match events.message().await?.and_then(|event| event.r#type) {
+        Some(event::Type::Progress(progress)) => progress.message,
+        Some(event::Type::Completed(end)) => {
+            format!("completed{}", errors(&end.diagnostics).concat())
+        }
+        None => "end of stream".to_owned(),
+    })
 }
 
 #[tokio::test]
@@ -69,25 +67,17 @@ async fn an_action_is_announced_validated_and_planned() -> Outcome {
     let plugin = running().await?;
     let request = wire::get_metadata::Request {};
     let metadata = plugin.calls()?.get_metadata(request).await?.into_inner();
-    let names: Vec<_> = metadata
-        .actions
-        .iter()
-        .map(|one| one.type_name.as_str())
-        .collect();
+    let names: Vec<_> = metadata.actions.iter().map(|one| one.type_name.as_str()).collect();
     assert_eq!(names, [TOUCH]);
-    for (name, expected) in [
-        (Value::string(""), ".name: No name: It is empty."),
-        (Value::unknown(), ""),
-    ] {
+    for (name, expected) in
+        [(Value::string(""), ".name: No name: It is empty."), (Value::unknown(), "")]
+    {
         let request = wire::validate_action_config::Request {
             type_name: TOUCH.to_owned(),
             config: Some(config(&plugin, name, None).await?),
         };
         let response = plugin.calls()?.validate_action_config(request).await?;
-        assert_eq!(
-            errors(&response.into_inner().diagnostics).concat(),
-            expected
-        );
+        assert_eq!(errors(&response.into_inner().diagnostics).concat(), expected);
     }
     let planned = plan(&plugin, None).await?;
     assert_eq!((planned.len(), errors(&planned).len()), (1, 0));
@@ -127,17 +117,11 @@ async fn progress_arrives_while_the_action_runs_and_stop_ends_it() -> Outcome {
 async fn a_panic_in_an_action_becomes_a_diagnostic() -> Outcome {
     let plugin = running().await?;
     let planned = errors(&plan(&plugin, Some("panic in plan")).await?).concat();
-    assert!(
-        planned.contains("PlanAction of sample_touch panicked"),
-        "{planned}"
-    );
+    assert!(planned.contains("PlanAction of sample_touch panicked"), "{planned}");
     let mut events = invoke(&plugin, "a", Some("panic in invoke")).await?;
     assert_eq!(next(&mut events).await?, "writing a");
     let end = next(&mut events).await?;
-    assert!(
-        end.contains("InvokeAction of sample_touch panicked"),
-        "{end}"
-    );
+    assert!(end.contains("InvokeAction of sample_touch panicked"), "{end}");
     drop(events);
     plugin.shutdown().await?;
     Ok(())

@@ -33,33 +33,19 @@ async fn prints_reattach_settings_and_serves_until_interrupted() -> Outcome {
         .ok_or("a line for the shell")?;
     let reported: serde_json::Value = serde_json::from_str(json)?;
     let reported = &reported["registry.example/test/sample"];
-    assert_eq!(
-        (&reported["Protocol"], &reported["ProtocolVersion"]),
-        (&"grpc".into(), &5.into())
-    );
-    assert_eq!(
-        (&reported["Test"], &reported["Pid"]),
-        (&true.into(), &child.id().into())
-    );
+    assert_eq!((&reported["Protocol"], &reported["ProtocolVersion"]), (&"grpc".into(), &5.into()));
+    assert_eq!((&reported["Test"], &reported["Pid"]), (&true.into(), &child.id().into()));
     let line = Line {
         text: text.clone(),
-        network: reported["Addr"]["Network"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned(),
-        address: reported["Addr"]["String"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned(),
+        network: reported["Addr"]["Network"].as_str().unwrap_or_default().to_owned(),
+        address: reported["Addr"]["String"].as_str().unwrap_or_default().to_owned(),
         certificate: None,
         multiplex: None,
     };
     // Several runs of the CLI, one after another.
     for _ in 0..3 {
         let mut calls = ProviderClient::new(Plugin::channel(&line, None).await?);
-        calls
-            .get_schema(wire::get_provider_schema::Request {})
-            .await?;
+        calls.get_schema(wire::get_provider_schema::Request {}).await?;
     }
     let pid = Pid::from_raw(i32::try_from(child.id().ok_or("it runs")?)?).ok_or("an id")?;
     kill_process(pid, Signal::INT)?;
@@ -68,10 +54,6 @@ async fn prints_reattach_settings_and_serves_until_interrupted() -> Outcome {
     let mut rest = String::new();
     stdout.read_to_string(&mut rest).await?;
     assert_eq!(rest, "");
-    assert_eq!(
-        std::fs::read_dir(temporary.path())?.count(),
-        0,
-        "nothing is left"
-    );
+    assert_eq!(std::fs::read_dir(temporary.path())?.count(), 0, "nothing is left");
     Ok(())
 }

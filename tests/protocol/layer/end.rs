@@ -35,15 +35,8 @@ async fn applying(plugin: &mut Plugin, act: &str) -> Result<JoinHandle<Applied>,
 
 fn left_nothing(ended: &Ended) {
     assert!(ended.status.success(), "{ended:#?}");
-    assert_eq!(
-        ended.stdout, "",
-        "standard output is for the first line only"
-    );
-    let sockets: Vec<_> = ended
-        .left
-        .iter()
-        .filter(|name| name.starts_with("tf-"))
-        .collect();
+    assert_eq!(ended.stdout, "", "standard output is for the first line only");
+    let sockets: Vec<_> = ended.left.iter().filter(|name| name.starts_with("tf-")).collect();
     assert!(sockets.is_empty(), "{sockets:?} is left");
 }
 
@@ -71,9 +64,7 @@ async fn keeps_running_when_another_connection_closes() -> Outcome {
     for _ in 0..3 {
         let channel = Plugin::channel(&line, None).await?;
         let mut calls = wire::provider_client::ProviderClient::new(channel);
-        calls
-            .get_schema(wire::get_provider_schema::Request {})
-            .await?;
+        calls.get_schema(wire::get_provider_schema::Request {}).await?;
     }
     plugin.schemas().await?;
     left_nothing(&plugin.shutdown().await?);
@@ -123,19 +114,8 @@ async fn a_running_apply_reaches_a_safe_point_when_core_is_gone() -> Outcome {
     plugin.disconnect();
     let ended = plugin.ended().await?;
     left_nothing(&ended);
-    assert!(
-        ended
-            .log
-            .iter()
-            .any(|line| line.contains("at a safe point")),
-        "{:#?}",
-        ended.log
-    );
-    assert!(
-        ended.left.contains(&"slow".to_owned()),
-        "the step was finished: {:?}",
-        ended.left
-    );
+    assert!(ended.log.iter().any(|line| line.contains("at a safe point")), "{:#?}", ended.log);
+    assert!(ended.left.contains(&"slow".to_owned()), "the step was finished: {:?}", ended.left);
     Ok(())
 }
 
@@ -166,9 +146,7 @@ async fn a_cancelled_call_does_not_interrupt_a_change() -> Outcome {
     apply.abort();
     let _ = apply.await;
     plugin.calls()?.stop(wire::stop::Request {}).await?;
-    plugin
-        .logged(|line| line.contains("at a safe point"))
-        .await?;
+    plugin.logged(|line| line.contains("at a safe point")).await?;
     let ended = plugin.shutdown().await?;
     assert!(ended.left.contains(&"slow".to_owned()), "{:?}", ended.left);
     Ok(())

@@ -24,11 +24,7 @@ async fn refuses(start: Start, why: &str) -> Outcome {
 #[tokio::test]
 async fn without_the_cookie_prints_an_explanation_to_stderr() -> Outcome {
     refuses(start()?.without(COOKIE.0), "required_providers").await?;
-    refuses(
-        start()?.env(COOKIE.0, "something else"),
-        "required_providers",
-    )
-    .await
+    refuses(start()?.env(COOKIE.0, "something else"), "required_providers").await
 }
 
 #[tokio::test]
@@ -49,10 +45,7 @@ async fn its_socket_is_in_a_directory_of_its_own() -> Outcome {
     let socket = plugin.line()?.socket().ok_or("it listens on a socket")?;
     let directory = socket.parent().ok_or("a socket is in a directory")?;
     assert_eq!(directory.parent(), Some(plugin.temporary()));
-    assert_eq!(
-        std::fs::metadata(directory)?.permissions().mode() & 0o777,
-        0o700
-    );
+    assert_eq!(std::fs::metadata(directory)?.permissions().mode() & 0o777, 0o700);
     Ok(())
 }
 
@@ -75,15 +68,8 @@ async fn falls_back_to_loopback_without_a_unix_socket() -> Outcome {
         let plugin = start()?.env("TMPDIR", &place).plugin().await?;
         let line = plugin.line()?;
         assert_eq!(line.network, "tcp", "{}", line.text);
-        let port: u16 = line
-            .address
-            .strip_prefix("127.0.0.1:")
-            .ok_or("loopback")?
-            .parse()?;
-        assert!(
-            (10000..=25000).contains(&port),
-            "within the caller's limits: {port}"
-        );
+        let port: u16 = line.address.strip_prefix("127.0.0.1:").ok_or("loopback")?.parse()?;
+        assert!((10000..=25000).contains(&port), "within the caller's limits: {port}");
         plugin.schemas().await?;
         plugin.shutdown().await?;
     }
@@ -92,10 +78,7 @@ async fn falls_back_to_loopback_without_a_unix_socket() -> Outcome {
 
 #[tokio::test]
 async fn reports_that_multiplexing_is_unsupported() -> Outcome {
-    let plugin = start()?
-        .env("PLUGIN_MULTIPLEX_GRPC", "true")
-        .plugin()
-        .await?;
+    let plugin = start()?.env("PLUGIN_MULTIPLEX_GRPC", "true").plugin().await?;
     assert_eq!(plugin.line()?.multiplex.as_deref(), Some("false"));
     plugin.schemas().await?;
     Ok(())
@@ -136,20 +119,14 @@ async fn the_server_certificate_is_for_localhost_and_currently_valid() -> Outcom
     let plugin = start()?.plugin().await?;
     let der = plugin.line()?.certificate.ok_or("it speaks TLS")?;
     let (_, certificate) = X509Certificate::from_der(&der)?;
-    let usage = certificate
-        .extended_key_usage()?
-        .ok_or("the certificate has no extended key usage")?;
+    let usage =
+        certificate.extended_key_usage()?.ok_or("the certificate has no extended key usage")?;
     assert!(usage.value.server_auth);
-    let names = certificate
-        .subject_alternative_name()?
-        .ok_or("it has names")?;
+    let names = certificate.subject_alternative_name()?.ok_or("it has names")?;
     assert!(format!("{names:?}").contains("localhost"), "{names:?}");
     assert!(certificate.validity().is_valid());
     let years = 60 * 60 * 24 * 365;
-    let length = certificate
-        .validity()
-        .time_to_expiration()
-        .ok_or("not over")?;
+    let length = certificate.validity().time_to_expiration().ok_or("not over")?;
     assert!(length.whole_seconds() < 40 * years, "{length}");
     Ok(())
 }

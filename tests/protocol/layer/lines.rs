@@ -34,12 +34,7 @@ fn levels(lines: &[String]) -> std::collections::BTreeSet<String> {
 #[tokio::test]
 async fn every_log_line_is_in_hclog_format() -> Outcome {
     let lines = lines(&[("TF_LOG", "JSON")]).await?;
-    assert!(
-        lines
-            .iter()
-            .any(|line| line.contains("ApplyResourceChange")),
-        "{lines:#?}"
-    );
+    assert!(lines.iter().any(|line| line.contains("ApplyResourceChange")), "{lines:#?}");
     for line in &lines {
         let json: Json = serde_json::from_str(line).map_err(|error| format!("{line}: {error}"))?;
         for name in ["@level", "@message", "@timestamp", "@module"] {
@@ -70,14 +65,8 @@ async fn the_provider_log_variable_takes_precedence_and_the_default_is_silent() 
     assert_eq!(lines(&[("TF_LOG", "off")]).await?, Vec::<String>::new());
     let info = lines(&[("TF_LOG", "trace"), ("TF_LOG_PROVIDER", "info")]).await?;
     assert_eq!(levels(&info), ["info".to_owned()].into());
-    let own = [
-        ("TF_LOG_PROVIDER_SAMPLE", "debug"),
-        ("TF_LOG_PROVIDER", "off"),
-    ];
-    assert_eq!(
-        levels(&lines(&own).await?),
-        ["debug".to_owned(), "info".to_owned()].into()
-    );
+    let own = [("TF_LOG_PROVIDER_SAMPLE", "debug"), ("TF_LOG_PROVIDER", "off")];
+    assert_eq!(levels(&lines(&own).await?), ["debug".to_owned(), "info".to_owned()].into());
     Ok(())
 }
 

@@ -72,10 +72,7 @@ async fn warnings_precede_the_results_and_report_a_truncated_list() -> Outcome {
     assert_eq!(names, ["", "a", "b"]);
     let warnings = &events[0].diagnostic;
     let summaries: Vec<_> = warnings.iter().map(|one| one.summary.as_str()).collect();
-    assert_eq!(
-        summaries,
-        ["Skipped", "The list of sample_thing is incomplete"]
-    );
+    assert_eq!(summaries, ["Skipped", "The list of sample_thing is incomplete"]);
     assert!(events[0].identity.is_none() && errors(warnings).is_empty());
     plugin.shutdown().await?;
     Ok(())
@@ -88,10 +85,7 @@ async fn a_panic_in_a_listing_becomes_an_error() -> Outcome {
     let events = list.events(&config(&["a"], Some("panic in list"))).await?;
     assert_eq!(events.len(), 1, "{events:?}");
     let reported = errors(&events[0].diagnostic).concat();
-    assert!(
-        reported.contains("ListResource of sample_thing panicked"),
-        "{reported}"
-    );
+    assert!(reported.contains("ListResource of sample_thing panicked"), "{reported}");
     plugin.shutdown().await?;
     Ok(())
 }

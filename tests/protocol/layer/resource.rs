@@ -17,24 +17,15 @@ fn everything() -> [(&'static str, Value); 12] {
     let nodes = Type::object([("1", Type::object([("host", Type::String)]))]);
     let nodes = Value::Dynamic(Box::new((nodes, Value::object([("1", node)]))));
     let user = |name| Value::object([("user", Value::string(name))]);
-    let ssh = [
-        ("user", Value::string("ops")),
-        ("key", Value::string("hush")),
-    ];
+    let ssh = [("user", Value::string("ops")), ("key", Value::string("hush"))];
     [
         ("count_of", number("18446744073709551616")),
         ("flag", Value::Bool(false)),
         ("labels", labels()),
         ("names", Value::strings(["b", "a", "b"])),
         ("ports", Value::List(vec![number("2379"), number("2380")])),
-        (
-            "point",
-            Value::object([("x", number("0.1")), ("y", Value::Null)]),
-        ),
-        (
-            "pair",
-            Value::List(vec![Value::string("a"), Value::Bool(true)]),
-        ),
+        ("point", Value::object([("x", number("0.1")), ("y", Value::Null)])),
+        ("pair", Value::List(vec![Value::string("a"), Value::Bool(true)])),
         ("nodes", nodes),
         ("secret", Value::string("hush")),
         ("ssh", Value::object(ssh)),
@@ -55,11 +46,7 @@ async fn the_plan_is_empty_after_apply() -> Outcome {
         lifecycle.refresh().await?;
         assert_eq!(lifecycle.stored, before, "a refresh changes nothing");
         assert!(lifecycle.is_settled(&config).await?, "with a refresh");
-        assert_eq!(
-            lifecycle.upgrade().await?,
-            lifecycle.stored.state,
-            "as the state file has it"
-        );
+        assert_eq!(lifecycle.upgrade().await?, lifecycle.stored.state, "as the state file has it");
     }
     lifecycle.apply(&Value::Null).await?;
     assert_eq!(lifecycle.stored.state, Value::Null);
@@ -87,19 +74,12 @@ async fn drift_is_detected_and_repaired() -> Outcome {
     let text = std::fs::read_to_string(&path)?;
     std::fs::write(&path, text.replace("\"north\"", "\"south\""))?;
     lifecycle.refresh().await?;
-    assert!(
-        !lifecycle.is_settled(&config).await?,
-        "the change is planned away"
-    );
+    assert!(!lifecycle.is_settled(&config).await?, "the change is planned away");
     lifecycle.apply(&config).await?;
     assert!(lifecycle.is_settled(&config).await?);
     std::fs::remove_file(&path)?;
     lifecycle.refresh().await?;
-    assert_eq!(
-        lifecycle.stored.state,
-        Value::Null,
-        "what is gone is made again"
-    );
+    assert_eq!(lifecycle.stored.state, Value::Null, "what is gone is made again");
     lifecycle.apply(&config).await?;
     plugin.shutdown().await?;
     Ok(())
@@ -155,16 +135,9 @@ async fn write_only_values_are_in_no_plan_and_no_state() -> Outcome {
     assert_eq!(planned.state.get("ssh").get("user"), &Value::string("ops"));
     lifecycle.apply(&config).await?;
     lifecycle.refresh().await?;
-    assert!(
-        !lifecycle.state_file().to_string().contains("hush"),
-        "{}",
-        lifecycle.state_file()
-    );
+    assert!(!lifecycle.state_file().to_string().contains("hush"), "{}", lifecycle.state_file());
     let file = std::fs::read_to_string(plugin.temporary().join("a"))?;
-    assert!(
-        !file.contains("hush"),
-        "not even where the provider keeps its things"
-    );
+    assert!(!file.contains("hush"), "not even where the provider keeps its things");
     plugin.shutdown().await?;
     Ok(())
 }
@@ -177,10 +150,7 @@ async fn errors_are_reported_at_the_configured_attribute() -> Outcome {
     let errors = errors(&lifecycle.validate(&config).await?);
     assert_eq!(
         errors,
-        [
-            ".name: No name: The name is empty.",
-            ".labels[a]: No label: The label is empty."
-        ]
+        [".name: No name: The name is empty.", ".labels[a]: No label: The label is empty."]
     );
     plugin.shutdown().await?;
     Ok(())
@@ -203,10 +173,7 @@ async fn a_destruction_can_be_refused_at_plan() -> Outcome {
     let (mut lifecycle, config) = thing(&plugin, "a", [("act", Value::string("keep"))]).await?;
     lifecycle.apply(&config).await?;
     let answer = lifecycle.request_plan(&Value::Null).await?;
-    assert_eq!(
-        errors(&answer.diagnostics),
-        [".act: Kept: It is protected."]
-    );
+    assert_eq!(errors(&answer.diagnostics), [".act: Kept: It is protected."]);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -228,15 +195,9 @@ async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
         ..Default::default()
     };
     for request in [named, identified] {
-        let answer = plugin
-            .calls()?
-            .import_resource_state(request)
-            .await?
-            .into_inner();
+        let answer = plugin.calls()?.import_resource_state(request).await?.into_inner();
         assert!(answer.diagnostics.is_empty(), "{answer:?}");
-        let [imported] = &answer.imported_resources[..] else {
-            panic!("one: {answer:?}")
-        };
+        let [imported] = &answer.imported_resources[..] else { panic!("one: {answer:?}") };
         assert_eq!(imported.type_name, "sample_thing");
         lifecycle.stored.state = tests::client::read(imported.state.as_ref(), &lifecycle.ty)?;
         lifecycle.stored.private.clone_from(&imported.private);
@@ -254,19 +215,9 @@ async fn an_identity_is_returned_once_it_is_known() -> Outcome {
     let plugin = running().await?;
     let (mut lifecycle, mut config) = thing(&plugin, "a", []).await?;
     config.set("name", Value::unknown());
-    assert_eq!(
-        lifecycle.plan(&config).await?.response.planned_identity,
-        None
-    );
+    assert_eq!(lifecycle.plan(&config).await?.response.planned_identity, None);
     config.set("name", Value::string("a"));
-    assert!(
-        lifecycle
-            .plan(&config)
-            .await?
-            .response
-            .planned_identity
-            .is_some()
-    );
+    assert!(lifecycle.plan(&config).await?.response.planned_identity.is_some());
     lifecycle.apply(&config).await?;
     assert!(lifecycle.stored.identity.is_some());
     plugin.shutdown().await?;
@@ -281,39 +232,21 @@ async fn an_older_state_is_upgraded() -> Outcome {
         let request = wire::upgrade_resource_state::Request {
             type_name: "sample_thing".to_owned(),
             version,
-            raw_state: Some(wire::RawState {
-                json: json.as_bytes().to_vec(),
-                flatmap: [].into(),
-            }),
+            raw_state: Some(wire::RawState { json: json.as_bytes().to_vec(), flatmap: [].into() }),
         };
-        Ok(plugin
-            .calls()?
-            .upgrade_resource_state(request)
-            .await?
-            .into_inner())
+        Ok(plugin.calls()?.upgrade_resource_state(request).await?.into_inner())
     };
     let old = upgrade(2, r#"{ "title": "a", "flag": true, "secret": "hush" }"#).await?;
     let state = tests::client::read(old.upgraded_state.as_ref(), &lifecycle.ty)?;
     assert_eq!(state.get("name"), &Value::string("a"));
-    assert_eq!(
-        state.get("secret"),
-        &Value::Null,
-        "write-only values are in no state"
-    );
+    assert_eq!(state.get("secret"), &Value::Null, "write-only values are in no state");
     // Removed attributes are dropped, missing ones are null, and numbers are not rounded.
-    let same = upgrade(
-        3,
-        r#"{ "name": "a", "gone": 1, "count_of": 9007199254740993.5 }"#,
-    )
-    .await?;
+    let same = upgrade(3, r#"{ "name": "a", "gone": 1, "count_of": 9007199254740993.5 }"#).await?;
     let state = tests::client::read(same.upgraded_state.as_ref(), &lifecycle.ty)?;
     let number = Number::parse("9007199254740993.5").map(Value::Number);
     assert_eq!(Some(state.get("count_of")), number.as_ref());
     let wrong = upgrade(3, r#"{ "name": ["a"] }"#).await?;
-    assert!(
-        errors(&wrong.diagnostics)[0].contains("name is not a string"),
-        "{wrong:?}"
-    );
+    assert!(errors(&wrong.diagnostics)[0].contains("name is not a string"), "{wrong:?}");
     plugin.shutdown().await?;
     Ok(())
 }

@@ -8,10 +8,7 @@ use tf_plugin::tfplugin5 as wire;
 
 /// The sample provider, not started yet.
 pub(crate) fn start() -> Result<Start, Failure> {
-    Start::new(
-        Path::new(env!("CARGO_BIN_EXE_sample-provider")),
-        Trust::Mutual,
-    )
+    Start::new(Path::new(env!("CARGO_BIN_EXE_sample-provider")), Trust::Mutual)
 }
 
 /// A running provider that stores its things in its temporary directory.
@@ -34,11 +31,7 @@ pub(crate) async fn configure<const N: usize>(
     plugin: &Plugin,
     members: [(&str, Value); N],
 ) -> Result<(), Failure> {
-    let schema = plugin
-        .schemas()
-        .await?
-        .provider
-        .and_then(|schema| schema.block);
+    let schema = plugin.schemas().await?.provider.and_then(|schema| schema.block);
     let ty = block_type(&schema.ok_or("there is a schema")?)?;
     let directory = plugin.temporary().display().to_string();
     let mut config = Value::object([("directory", Value::string(directory))]);

@@ -92,11 +92,7 @@ impl Provider for Sample {
         fault(&config, "configure");
         tracing::info!(has_token = !config.get("token").is_null(), "configured");
         let directory = config.get("directory").as_str().map(PathBuf::from);
-        *self
-            .0
-            .directory
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = directory;
+        *self.0.directory.write().unwrap_or_else(PoisonError::into_inner) = directory;
         let panics = config.get("act").as_str() == Some("panic in stop");
         self.0.panics_in_stop.store(panics, Ordering::Relaxed);
         Problems::new()

@@ -33,10 +33,7 @@ impl Thing {
         let size = i64::try_from(labels).unwrap_or(i64::MAX);
         state.set("size", Value::integer(size));
         if state.get("ratio").is_unknown() {
-            state.set(
-                "ratio",
-                Value::Number(model::Number::parse("0.1").expect("a number")),
-            );
+            state.set("ratio", Value::Number(model::Number::parse("0.1").expect("a number")));
         }
         state.set("members", members(&state));
         let path = self.path(&state)?;
@@ -116,11 +113,8 @@ fn schema() -> Schema {
     });
     let member = Type::object([("text", Type::String), ("port", Type::Number)]);
     let user = || Attribute::optional("user", Type::String, "Who.");
-    let block = |attributes| Block {
-        description: "A block.".to_owned(),
-        attributes,
-        blocks: Vec::new(),
-    };
+    let block =
+        |attributes| Block { description: "A block.".to_owned(), attributes, blocks: Vec::new() };
     let set = |element| Type::Set(Box::new(element));
     let act = "What goes wrong: `panic in <call>`, `wait for stop`, `hang`, `fail`, `half`.";
     Schema {
@@ -154,16 +148,8 @@ fn schema() -> Schema {
                         Attribute::optional("key", Type::String, "Kept nowhere.").write_only(),
                     ]),
                 },
-                NestedBlock {
-                    name: "profile",
-                    nesting: Nesting::List,
-                    block: block(vec![user()]),
-                },
-                NestedBlock {
-                    name: "zone",
-                    nesting: Nesting::Map,
-                    block: block(vec![user()]),
-                },
+                NestedBlock { name: "profile", nesting: Nesting::List, block: block(vec![user()]) },
+                NestedBlock { name: "zone", nesting: Nesting::Map, block: block(vec![user()]) },
             ],
         },
     }
@@ -180,10 +166,7 @@ impl Resource for Thing {
     }
 
     fn identity(&self) -> Option<Identity> {
-        Some(Identity {
-            version: 0,
-            attributes: vec![("name", "Name of the file.".to_owned())],
-        })
+        Some(Identity { version: 0, attributes: vec![("name", "Name of the file.".to_owned())] })
     }
 
     async fn validate(&self, config: &Value) -> Problems {
@@ -270,20 +253,15 @@ impl Resource for Thing {
         if change.config.get("act").as_str() == Some("change identity") {
             identity = Value::object([("name", Value::string("another"))]);
         }
-        Plan {
-            private: private(&change),
-            identity,
-            planned: changed,
-            diagnostics,
-        }
+        Plan { private: private(&change), identity, planned: changed, diagnostics }
     }
 
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         fault(&current.state, "plan_delete");
         let diagnostics = match current.state.get("act").as_str() {
-            Some("keep") => Problem::error("Kept", "It is protected.")
-                .at(AttributeName::new("act"))
-                .into(),
+            Some("keep") => {
+                Problem::error("Kept", "It is protected.").at(AttributeName::new("act")).into()
+            }
             _ => Problems::new(),
         };
         (current.private, diagnostics)
@@ -302,9 +280,7 @@ impl Resource for Thing {
         if change.config.get("act").as_str() == Some("half") {
             outcome.state = change.prior;
             outcome.state.set("size", Value::integer(1_i64));
-            outcome
-                .diagnostics
-                .error(Path::NONE, "Half done", "The rest is for the next apply.");
+            outcome.diagnostics.error(Path::NONE, "Half done", "The rest is for the next apply.");
         }
         outcome
     }

@@ -35,9 +35,9 @@ impl Action for Touch {
 
     async fn validate(&self, config: &Value) -> Problems {
         match config.get("name").as_str() {
-            Some("") => Problem::error("No name", "It is empty.")
-                .at(AttributeName::new("name"))
-                .into(),
+            Some("") => {
+                Problem::error("No name", "It is empty.").at(AttributeName::new("name")).into()
+            }
             _ => Problems::new(),
         }
     }

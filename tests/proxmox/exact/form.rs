@@ -10,23 +10,11 @@ use crate::raw::{Outcome, field, file, send, token, upload};
 async fn a_valid_form_starts_a_task_and_silently_replaces_the_file() -> Outcome {
     let server = Server::start(Spec::default())?;
     let path = server.put("pve01", "local", "iso", "a_b.iso", b"old")?;
-    let answer = upload(
-        &server,
-        "local",
-        &(field("content", "iso") + &file("x/a b.iso", "new")),
-    )
-    .await?;
+    let answer =
+        upload(&server, "local", &(field("content", "iso") + &file("x/a b.iso", "new"))).await?;
     assert_eq!(answer.line, "200 OK");
-    assert!(
-        answer.body.starts_with("{\"data\":\"UPID:pve01:"),
-        "{}",
-        answer.body
-    );
-    assert!(
-        answer.body.contains(":imgcopy::root@pam!lab:"),
-        "{}",
-        answer.body
-    );
+    assert!(answer.body.starts_with("{\"data\":\"UPID:pve01:"), "{}", answer.body);
+    assert!(answer.body.contains(":imgcopy::root@pam!lab:"), "{}", answer.body);
     let replaced = async {
         while !fs::read(&path).is_ok_and(|bytes| bytes == b"new") {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -42,9 +30,7 @@ async fn another_order_is_refused() -> Outcome {
     let form = field("checksum", "00") + &field("content", "iso") + &file("x.iso", "new");
     let answer = upload(&server, "local", &form).await?;
     assert!(
-        answer
-            .line
-            .starts_with("501 wrong Content-Disposition 'form-data; name=\"checksum\""),
+        answer.line.starts_with("501 wrong Content-Disposition 'form-data; name=\"checksum\""),
         "{}",
         answer.line
     );
@@ -56,10 +42,7 @@ async fn another_order_is_refused() -> Outcome {
 async fn a_form_without_its_end_is_refused() -> Outcome {
     let server = Server::start(Spec::default())?;
     let form = field("content", "iso") + &file("x.iso", "new").replace("--B--", "--C--");
-    assert_eq!(
-        upload(&server, "local", &form).await?.line,
-        "501 upload failed"
-    );
+    assert_eq!(upload(&server, "local", &form).await?.line, "501 upload failed");
     assert!(server.files().is_empty());
     Ok(())
 }
@@ -82,10 +65,7 @@ async fn a_double_slash_makes_an_upload_a_form() -> Outcome {
     let server = Server::start(Spec::default())?;
     for (size, line) in [
         (600 * 1024, "501 for data too large"),
-        (
-            10,
-            "506 upload 'Content-Type 'multipart/form-data' not implemented",
-        ),
+        (10, "506 upload 'Content-Type 'multipart/form-data' not implemented"),
     ] {
         let headers = format!(
             "{}Content-Type: multipart/form-data; boundary=B\r\nContent-Length: {size}\r\n",
@@ -107,11 +87,7 @@ async fn an_upload_without_a_body_finds_its_parameters_missing() -> Outcome {
     let request = "POST /api2/json/nodes/pve01/storage/local/upload";
     let answer = send(&server, request, &token(), b"").await?;
     assert_eq!(answer.line, "400 Parameter verification failed.");
-    assert!(
-        answer.body.contains("\"content\":\"property is missing"),
-        "{}",
-        answer.body
-    );
+    assert!(answer.body.contains("\"content\":\"property is missing"), "{}", answer.body);
     Ok(())
 }
 

@@ -46,9 +46,7 @@ pub(crate) async fn send(
         .with_no_client_auth();
     let stream = TcpStream::connect(address).await?;
     let name = ServerName::try_from("pve01")?;
-    let mut stream = TlsConnector::from(Arc::new(config))
-        .connect(name, stream)
-        .await?;
+    let mut stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
     let head = format!("{request} HTTP/1.1\r\nHost: pve01\r\nConnection: close\r\n{headers}\r\n");
     stream.write_all(head.as_bytes()).await?;
     stream.write_all(body).await?;
@@ -87,6 +85,8 @@ pub(crate) fn field(name: &str, value: &str) -> String {
 
 pub(crate) fn file(name: &str, content: &str) -> String {
     format!(
-        "--B\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"{name}\"\r\nContent-Type: application/octet-stream\r\n\r\n{content}\r\n--B--\r\n"
+        "--B\r\nContent-Disposition: form-data; name=\"filename\"; \
+         filename=\"{name}\"\r\nContent-Type: \
+         application/octet-stream\r\n\r\n{content}\r\n--B--\r\n"
     )
 }

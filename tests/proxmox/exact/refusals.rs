@@ -8,27 +8,15 @@ use crate::raw::{Outcome, field, file, send, token};
 async fn the_reason_is_in_the_status_line() -> Outcome {
     let server = Server::start(Spec::default())?;
     for (request, line) in [
-        (
-            "GET /api2/json/nothing",
-            "501 Method 'GET /nothing' not implemented",
-        ),
+        ("GET /api2/json/nothing", "501 Method 'GET /nothing' not implemented"),
         ("GET /elsewhere", "501 no such file '/elsewhere'"),
-        (
-            "PATCH /api2/json/version",
-            "501 method 'PATCH' not available",
-        ),
-        (
-            "GET /api2/json/nodes/pve01/storage/x/content",
-            "500 storage 'x' does not exist",
-        ),
+        ("PATCH /api2/json/version", "501 method 'PATCH' not available"),
+        ("GET /api2/json/nodes/pve01/storage/x/content", "500 storage 'x' does not exist"),
         (
             "GET /api2/json/nodes/pve03/storage/isos/content",
             "500 storage 'isos' is not available on node 'pve03'",
         ),
-        (
-            "GET /api2/json/nodes/pve01/storage/x/status",
-            "400 Parameter verification failed.",
-        ),
+        ("GET /api2/json/nodes/pve01/storage/x/status", "400 Parameter verification failed."),
         (
             "GET /api2/json/nodes/pve01/storage/local/content/local%3Aiso%2Fx.iso",
             "500 volume_size_info on 'local:iso/x.iso' failed - no format",
@@ -50,18 +38,12 @@ async fn requests_without_valid_credentials_are_rejected() -> Outcome {
     let request = "GET /api2/json/version";
     for (headers, line) in [
         ("", "401 No ticket"),
-        (
-            "Authorization: PVEAPIToken=root@pam!lab=wrong\r\n",
-            "401 invalid token value!",
-        ),
+        ("Authorization: PVEAPIToken=root@pam!lab=wrong\r\n", "401 invalid token value!"),
         (
             "Authorization: PVEAPIToken=root@pam!other=wrong\r\n",
             "401 no such token 'other' for user 'root@pam'",
         ),
-        (
-            "Cookie: PVEAuthCookie=wrong\r\n",
-            "401 permission denied - invalid PVE ticket",
-        ),
+        ("Cookie: PVEAuthCookie=wrong\r\n", "401 permission denied - invalid PVE ticket"),
     ] {
         assert_eq!(send(&server, request, headers, b"").await?.line, line);
     }
@@ -127,11 +109,7 @@ async fn a_missing_privilege_is_named_and_the_upload_is_not_read() -> Outcome {
             token,
             "403 Permission check failed (/nodes/pve01, Sys.AccessNetwork)",
         ),
-        (
-            "GET /api2/json/nodes/pve01/storage/local/status",
-            token,
-            "200 OK",
-        ),
+        ("GET /api2/json/nodes/pve01/storage/local/status", token, "200 OK"),
     ] {
         assert_eq!(send(&server, request, headers, b"").await?.line, line);
     }

@@ -41,11 +41,7 @@ impl Run {
     pub(crate) fn expect_output(&self, words: &str) {
         let bare = self.text.replace(['│', '╷', '╵'], " ");
         let flat = bare.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(
-            flat.contains(words),
-            "it does not say {words:?}:\n{}",
-            self.text
-        );
+        assert!(flat.contains(words), "it does not say {words:?}:\n{}", self.text);
     }
 }
 
@@ -57,16 +53,15 @@ fn tofu() -> Result<PathBuf, Failure> {
 
 impl Site {
     pub(crate) fn new(login: Login) -> Result<Self, Failure> {
-        let provider = Program::newest(PROVIDER)?
-            .ensure(&Home::open()?)?
-            .join(PROVIDER);
+        let provider = Program::newest(PROVIDER)?.ensure(&Home::open()?)?.join(PROVIDER);
         let server = Server::start(Spec::default())?;
         let directory = tempfile::tempdir()?;
         let programs = directory.path().join("programs");
         fs::create_dir(&programs)?;
         std::os::unix::fs::symlink(fs::canonicalize(&provider)?, programs.join(PROVIDER))?;
         let overrides = format!(
-            "provider_installation {{\n  dev_overrides {{\n    \"bpg/proxmox\" = \"{}\"\n  }}\n  direct {{}}\n}}\n",
+            "provider_installation {{\n  dev_overrides {{\n    \"bpg/proxmox\" = \"{}\"\n  }}\n  \
+             direct {{}}\n}}\n",
             programs.display()
         );
         fs::write(directory.path().join("cli.tfrc"), overrides)?;
@@ -75,15 +70,13 @@ impl Site {
             Login::Password => format!("username = \"root@pam\"\n  password = \"{ROOT_PASSWORD}\""),
         };
         let head = format!(
-            "terraform {{\n  required_providers {{\n    proxmox = {{ source = \"bpg/proxmox\" }}\n  }}\n}}\nprovider \"proxmox\" {{\n  endpoint = \"{}/\"\n  insecure = true\n  {credentials}\n}}\n",
+            "terraform {{\n  required_providers {{\n    proxmox = {{ source = \"bpg/proxmox\" \
+             }}\n  }}\n}}\nprovider \"proxmox\" {{\n  endpoint = \"{}/\"\n  insecure = true\n  \
+             {credentials}\n}}\n",
             server.endpoint("pve01")
         );
         fs::write(directory.path().join("provider.tf"), head)?;
-        Ok(Self {
-            server,
-            tofu: tofu()?,
-            directory,
-        })
+        Ok(Self { server, tofu: tofu()?, directory })
     }
 
     /// Writes the configuration, apart from the provider block.

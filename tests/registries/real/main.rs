@@ -39,12 +39,7 @@ async fn read(reply: Response) -> (StatusCode, String) {
 async fn keeps_schematics_under_known_ids() {
     let factory = Factory::start(&Catalog::default()).await;
     let (status, text) = post(&factory, "customization: {}\n").await;
-    assert_eq!(
-        status,
-        StatusCode::CREATED,
-        "{text}: {}",
-        factory.last_output()
-    );
+    assert_eq!(status, StatusCode::CREATED, "{text}: {}", factory.last_output());
     let reply: Value = serde_json::from_str(&text).expect("JSON");
     assert_eq!(reply, json!({"id": VANILLA}));
     let agent =
@@ -52,10 +47,7 @@ async fn keeps_schematics_under_known_ids() {
     let (_, text) = post(&factory, agent).await;
     assert!(text.contains("ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"));
     let (status, text) = get(&factory, &format!("/schematics/{VANILLA}")).await;
-    assert_eq!(
-        (status, text.as_str()),
-        (StatusCode::OK, "customization: {}\n")
-    );
+    assert_eq!((status, text.as_str()), (StatusCode::OK, "customization: {}\n"));
     let (status, text) = get(&factory, &format!("/schematics/{}", Digest::of(b"").hex())).await;
     assert_eq!(status, StatusCode::NOT_FOUND, "{text}");
     let (status, text) = post(&factory, "customisation: {}\n").await;
@@ -99,20 +91,13 @@ async fn refuses_images_as_the_real_one_does() {
     let (is, text) = status(format!("{unknown_id}/v1.11.5/nocloud-amd64.iso")).await;
     assert_eq!(
         (is, text.as_str()),
-        (
-            StatusCode::NOT_FOUND,
-            format!("schematic ID \"{unknown_id}\" not found\n").as_str()
-        )
+        (StatusCode::NOT_FOUND, format!("schematic ID \"{unknown_id}\" not found\n").as_str())
     );
     let (is, text) = status(format!("{VANILLA}/v1.9.9/nocloud-amd64.iso")).await;
     assert_eq!(is, StatusCode::NOT_FOUND, "{text}");
     let (is, text) = status(format!("{VANILLA}/latest/nocloud-amd64.iso")).await;
     assert_eq!(is, StatusCode::INTERNAL_SERVER_ERROR, "{text}");
-    for path in [
-        "nocloud-riscv.iso",
-        "nocloud-amd64.floppy",
-        "nocloud-amd64.iso.sha256",
-    ] {
+    for path in ["nocloud-riscv.iso", "nocloud-amd64.floppy", "nocloud-amd64.iso.sha256"] {
         let (is, text) = status(format!("{VANILLA}/v1.11.5/{path}")).await;
         assert_eq!(is, StatusCode::BAD_REQUEST, "{path}: {text}");
     }
@@ -153,10 +138,7 @@ async fn gives_images_built_once() {
     let bytes = reply.bytes().await.expect("all of it");
     let image = front.image(VANILLA, "v1.11.5", "nocloud-amd64.iso");
     assert_eq!(Digest::of(&bytes), image.digest());
-    assert_eq!(
-        front.builds(),
-        [format!("{VANILLA}/v1.11.5/nocloud-amd64.iso")]
-    );
+    assert_eq!(front.builds(), [format!("{VANILLA}/v1.11.5/nocloud-amd64.iso")]);
 }
 
 #[tokio::test]
@@ -174,10 +156,7 @@ async fn returns_injected_failures() {
     front.set_redirects(true);
     let reply = response(&factory, &path).await;
     assert_eq!(reply.status(), StatusCode::FOUND);
-    let place = reply.headers()["location"]
-        .to_str()
-        .expect("text")
-        .to_owned();
+    let place = reply.headers()["location"].to_str().expect("text").to_owned();
     assert!(place.starts_with("http://localhost:"), "{place}");
     let stored = client().get(place).send().await.expect("it answers");
     let bytes = stored.bytes().await.expect("all of it");
@@ -189,11 +168,9 @@ async fn returns_injected_failures() {
 async fn serves_installers_that_its_key_has_signed() {
     let factory = Factory::start(&Catalog::default()).await;
     post(&factory, "customization: {}\n").await;
-    let registries = Registries::new(Settings {
-        keychain: Keychain::anonymous(),
-        ..Settings::default()
-    })
-    .expect("the usual settings are right");
+    let registries =
+        Registries::new(Settings { keychain: Keychain::anonymous(), ..Settings::default() })
+            .expect("the usual settings are right");
     let at = |image: &str, id: &str, version: &str| {
         let text = format!("{}/{image}/{id}:{version}", factory.host());
         text.parse().expect("a reference")
@@ -201,29 +178,16 @@ async fn serves_installers_that_its_key_has_signed() {
     let tag = at("nocloud-installer", VANILLA, "v1.11.5");
     let found = registries.find(&tag).await.expect("it answers");
     let found = found.unwrap_or_else(|| panic!("it is there: {}", factory.last_output()));
-    let index = registries
-        .read(&tag)
-        .await
-        .expect("it answers")
-        .expect("it is there");
+    let index = registries.read(&tag).await.expect("it answers").expect("it is there");
     assert_eq!(index.digest(), found.digest);
-    assert_eq!(
-        factory.front().builds(),
-        [format!("nocloud-installer/{VANILLA}/v1.11.5")]
-    );
+    assert_eq!(factory.front().builds(), [format!("nocloud-installer/{VANILLA}/v1.11.5")]);
     // The real factory, not the proxy, verified the signature and passed the digest to its
     // registry.
-    assert!(
-        factory.last_output().contains("proxying manifest/blob"),
-        "{}",
-        factory.last_output()
-    );
+    assert!(factory.last_output().contains("proxying manifest/blob"), "{}", factory.last_output());
     let wrong = registries.find(&at("wrong", VANILLA, "v1.11.5")).await;
     assert!(wrong.expect_err("a wrong name").to_string().contains("400"));
     let unknown_id = Digest::of(b"").hex();
-    let absent = registries
-        .find(&at("nocloud-installer", &unknown_id, "v1.11.5"))
-        .await;
+    let absent = registries.find(&at("nocloud-installer", &unknown_id, "v1.11.5")).await;
     assert_eq!(absent.expect("it answers"), None);
 }
 

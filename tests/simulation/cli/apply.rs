@@ -1,4 +1,5 @@
-//! `tofu apply` of a saved plan: destroys dependents first, then creates and updates dependencies first.
+//! `tofu apply` of a saved plan: destroys dependents first, then creates and updates dependencies
+//! first.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -25,7 +26,8 @@ struct Apply<'a> {
 }
 
 impl Cli {
-    /// Resources that do not depend on each other are applied concurrently. The provider is killed after `kill_after`.
+    /// Resources that do not depend on each other are applied concurrently. The provider is killed
+    /// after `kill_after`.
     pub(crate) async fn apply(
         &self,
         plan: &Plan,
@@ -33,11 +35,8 @@ impl Cli {
         kill_after: Option<Duration>,
     ) -> Result<(), ApplyError> {
         state.clone_from(&plan.refreshed);
-        let apply = Apply {
-            provider: start(&self.network).await,
-            plan,
-            state: RefCell::new(state),
-        };
+        let apply =
+            Apply { provider: start(&self.network).await, plan, state: RefCell::new(state) };
         timeout(kill_after.unwrap_or(Duration::MAX), Box::pin(apply.run()))
             .await
             .unwrap_or(Err(ApplyError::Killed))
@@ -48,20 +47,16 @@ impl Apply<'_> {
     async fn run(&self) -> Result<(), ApplyError> {
         let plan = self.plan;
         for level in (0..plan.refreshed.len() + plan.configuration.len()).rev() {
-            let addresses = plan
-                .destroyed
-                .iter()
-                .filter(|address| plan.refreshed[*address].depth == level);
+            let addresses =
+                plan.destroyed.iter().filter(|address| plan.refreshed[*address].depth == level);
             join_all(addresses.map(|address| self.destroy(address)))
                 .await
                 .into_iter()
                 .collect::<Result<(), _>>()?;
         }
         for level in 0..plan.configuration.len() {
-            let addresses = plan
-                .changes
-                .keys()
-                .filter(|address| depth(&plan.configuration, address) == level);
+            let addresses =
+                plan.changes.keys().filter(|address| depth(&plan.configuration, address) == level);
             join_all(addresses.map(|address| self.create_or_update(address, level)))
                 .await
                 .into_iter()
@@ -72,18 +67,14 @@ impl Apply<'_> {
 
     async fn destroy(&self, address: &str) -> Result<(), ApplyError> {
         let object = &self.plan.refreshed[address];
-        let outcome = resource(&self.provider, address)
-            .delete(object.current())
-            .await;
+        let outcome = resource(&self.provider, address).delete(object.current()).await;
         store(&mut self.state.borrow_mut(), address, object.depth, outcome)
     }
 
     /// Core plans again, with the values that have become known.
     async fn create_or_update(&self, address: &str, depth: usize) -> Result<(), ApplyError> {
-        let (resource, prior) = (
-            resource(&self.provider, address),
-            self.state.borrow().get(address).cloned(),
-        );
+        let (resource, prior) =
+            (resource(&self.provider, address), self.state.borrow().get(address).cloned());
         let scope = self
             .state
             .borrow()
@@ -94,11 +85,7 @@ impl Apply<'_> {
         let (change, diagnostics) = change(&*resource, address, prior.as_ref(), config).await;
         errors(&diagnostics).map_err(|error| error.at(address))?;
         let planned = change.planned.clone();
-        consistent(
-            address,
-            "final plan",
-            &refines_plan(&self.plan.changes[address], &planned),
-        )?;
+        consistent(address, "final plan", &refines_plan(&self.plan.changes[address], &planned))?;
         let outcome = match prior {
             Some(_) if planned == change.prior => return Ok(()),
             Some(_) => resource.update(change).await,
@@ -106,11 +93,7 @@ impl Apply<'_> {
         };
         let mut state = self.state.borrow_mut();
         store(&mut state, address, depth, outcome)?;
-        consistent(
-            address,
-            "result",
-            &conforms_to_plan(&planned, &state[address].values),
-        )
+        consistent(address, "result", &conforms_to_plan(&planned, &state[address].values))
     }
 }
 

@@ -1,4 +1,5 @@
-//! Plays the part of Terraform Core for a configuration of several resources. A plan and its apply each start a provider.
+//! Plays the part of Terraform Core for a configuration of several resources. A plan and its apply
+//! each start a provider.
 
 mod apply;
 mod plan;
@@ -34,20 +35,13 @@ pub(crate) struct Object {
 
 impl Object {
     fn current(&self) -> Current {
-        Current {
-            state: self.values.clone(),
-            private: self.private.clone(),
-            identity: Value::Null,
-        }
+        Current { state: self.values.clone(), private: self.private.clone(), identity: Value::Null }
     }
 }
 
 /// The length of the longest chain of references from a resource.
 fn depth(configuration: &Configuration, address: &str) -> usize {
-    let arguments = configuration[address]
-        .as_object()
-        .expect("a block")
-        .values();
+    let arguments = configuration[address].as_object().expect("a block").values();
     arguments
         .filter_map(values::reference)
         .map(|(other, _)| depth(configuration, other) + 1)
@@ -73,14 +67,7 @@ fn store(
         state.remove(address);
     } else {
         let values = values::received(address, outcome.state);
-        state.insert(
-            address.to_owned(),
-            Object {
-                values,
-                private: outcome.private,
-                depth,
-            },
-        );
+        state.insert(address.to_owned(), Object { values, private: outcome.private, depth });
     }
     errors(&outcome.diagnostics).map_err(|error| error.at(address))
 }
@@ -91,9 +78,7 @@ pub(crate) struct Cli {
 
 impl Cli {
     pub(crate) fn new(world: &Shared) -> Self {
-        Self {
-            network: Network::new(world),
-        }
+        Self { network: Network::new(world) }
     }
 
     pub(crate) async fn import(
@@ -105,12 +90,7 @@ impl Cli {
     ) -> Result<(), ApplyError> {
         let resource = resource(&start(&self.network).await, address);
         let depth = depth(configuration, address);
-        store(
-            state,
-            address,
-            depth,
-            resource.import(Import::Id(id.to_owned())).await,
-        )?;
+        store(state, address, depth, resource.import(Import::Id(id.to_owned())).await)?;
         let outcome = resource.read(state[address].current()).await;
         store(state, address, depth, outcome)
     }

@@ -32,14 +32,8 @@ impl Plan {
 
     /// The steps that it announces for a resource.
     pub(crate) fn steps(&self, address: &str) -> Vec<&str> {
-        let before = self
-            .refreshed
-            .get(address)
-            .map(|object| object.values.get("change_plan"));
-        let steps = self
-            .changes
-            .get(address)
-            .map(|planned| planned.get("change_plan"));
+        let before = self.refreshed.get(address).map(|object| object.values.get("change_plan"));
+        let steps = self.changes.get(address).map(|planned| planned.get("change_plan"));
         let steps = steps.filter(|_| steps != before).and_then(Value::as_list);
         let steps = steps.into_iter().flatten().filter_map(Value::as_str);
         // While `change_plan` is unknown, a warning has the steps as a numbered list.
@@ -62,10 +56,12 @@ impl Plan {
     fn report(&mut self, address: &str, diagnostics: &Problems) -> Result<(), ApplyError> {
         errors(diagnostics).map_err(|error| error.at(address))?;
         for found in diagnostics.iter() {
-            self.warnings
-                .entry(address.to_owned())
-                .or_default()
-                .extend(["\nWarning: ", &found.summary, ": ", &found.detail()]);
+            self.warnings.entry(address.to_owned()).or_default().extend([
+                "\nWarning: ",
+                &found.summary,
+                ": ",
+                &found.detail(),
+            ]);
         }
         Ok(())
     }
@@ -105,11 +101,7 @@ pub(super) async fn change(
     let plan = resource.plan(change.clone()).await;
     diagnostics.extend(plan.diagnostics);
     (
-        Change {
-            planned: received(address, plan.planned),
-            private: plan.private,
-            ..change
-        },
+        Change { planned: received(address, plan.planned), private: plan.private, ..change },
         diagnostics,
     )
 }
@@ -128,10 +120,8 @@ impl Cli {
             refreshed: state.clone(),
             ..Plan::default()
         };
-        let mut removed: Vec<&String> = state
-            .keys()
-            .filter(|address| !configuration.contains_key(*address))
-            .collect();
+        let mut removed: Vec<&String> =
+            state.keys().filter(|address| !configuration.contains_key(*address)).collect();
         removed.sort_by_key(|address| state[*address].depth);
         for address in removed.into_iter().rev() {
             let resource = resource(&provider, address);

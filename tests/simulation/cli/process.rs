@@ -47,15 +47,11 @@ fn archives() -> &'static PathBuf {
             .map(|text| Version::parse(text).expect("a version"));
         let etcd = versions.map(|version| (Project::Etcd, version));
         let mut sums = String::new();
-        for (project, version) in etcd.into_iter().chain([
-            (Project::Step, version::STEP),
-            (Project::StepCa, version::STEP_CA),
-        ]) {
-            let release = Release {
-                project,
-                version,
-                architecture: Architecture::Amd64,
-            };
+        for (project, version) in etcd
+            .into_iter()
+            .chain([(Project::Step, version::STEP), (Project::StepCa, version::STEP_CA)])
+        {
+            let release = Release { project, version, architecture: Architecture::Amd64 };
             let (name, path) = (release.file_name(), directory.join(release.mirror_path()));
             fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
             // Do not rewrite a file that a parallel run may be reading.
@@ -76,14 +72,9 @@ fn archives() -> &'static PathBuf {
 pub(crate) fn errors(diagnostics: &Problems) -> Result<(), ApplyError> {
     let errors = diagnostics.iter();
     let errors = errors.filter(|found| found.severity == Severity::Error);
-    let errors: Vec<String> = errors
-        .map(|found| format!("{}: {}", found.summary, found.detail()))
-        .collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(ApplyError::Refused(errors.join("\n")))
-    }
+    let errors: Vec<String> =
+        errors.map(|found| format!("{}: {}", found.summary, found.detail())).collect();
+    if errors.is_empty() { Ok(()) } else { Err(ApplyError::Refused(errors.join("\n"))) }
 }
 
 /// Starts and configures a provider instance.
@@ -95,9 +86,7 @@ pub(crate) async fn start(network: &Arc<Network>) -> EtcdProvider {
         ("mirror", path(directory.clone())),
         ("sha256sums", path(directory.join("SHA256SUMS"))),
     ]);
-    let diagnostics = provider
-        .configure(Value::object([("download", download)]))
-        .await;
+    let diagnostics = provider.configure(Value::object([("download", download)])).await;
     assert_eq!(errors(&diagnostics), Ok(()));
     provider
 }

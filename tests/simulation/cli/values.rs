@@ -1,4 +1,5 @@
-//! Evaluates a configuration in Terraform's JSON syntax. The only expressions are references: `${type.name.attribute}`.
+//! Evaluates a configuration in Terraform's JSON syntax. The only expressions are references:
+//! `${type.name.attribute}`.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -18,56 +19,39 @@ pub(crate) fn kind(address: &str) -> &str {
 pub(super) fn schema(address: &str) -> &'static Block {
     static SCHEMAS: LazyLock<BTreeMap<&str, Block>> = LazyLock::new(|| {
         let resources = EtcdProvider::new().resources().into_iter();
-        resources
-            .map(|resource| (resource.type_name(), resource.schema().block))
-            .collect()
+        resources.map(|resource| (resource.type_name(), resource.schema().block)).collect()
     });
     &SCHEMAS[kind(address)]
 }
 
 /// The address and the attribute that a value refers to.
 pub(super) fn reference(value: &Json) -> Option<(&str, &str)> {
-    value
-        .as_str()?
-        .strip_prefix("${")?
-        .strip_suffix('}')?
-        .rsplit_once('.')
+    value.as_str()?.strip_prefix("${")?.strip_suffix('}')?.rsplit_once('.')
 }
 
 /// The value that Core sends for a block.
 pub(super) fn evaluate(block: &Block, body: &Json, scope: &Scope) -> Value {
     let attributes = block.attributes.iter().map(|attribute| {
         let given = &body[attribute.name];
-        let value = reference(given).map_or_else(
-            || literal(given),
-            |(address, name)| scope[address].get(name).clone(),
-        );
+        let value = reference(given)
+            .map_or_else(|| literal(given), |(address, name)| scope[address].get(name).clone());
         (attribute.name, convert(&value, &attribute.ty))
     });
     let blocks = block.blocks.iter().map(|nested| {
-        let (given, one) = (&body[nested.name], |body| {
-            evaluate(&nested.block, body, scope)
-        });
+        let (given, one) = (&body[nested.name], |body| evaluate(&nested.block, body, scope));
         let value = match nested.nesting {
             Nesting::Single if given.is_null() => Value::Null,
             Nesting::Single => one(given),
             Nesting::List => Value::List(given.as_array().into_iter().flatten().map(one).collect()),
             Nesting::Map => Value::object(
-                given
-                    .as_object()
-                    .into_iter()
-                    .flatten()
-                    .map(|(label, body)| (label, one(body))),
+                given.as_object().into_iter().flatten().map(|(label, body)| (label, one(body))),
             ),
         };
         (nested.name, value)
     });
     let members: BTreeMap<&str, Value> = attributes.chain(blocks).collect();
     for name in body.as_object().expect("a block").keys() {
-        assert!(
-            members.contains_key(name.as_str()),
-            "unsupported argument {name}"
-        );
+        assert!(members.contains_key(name.as_str()), "unsupported argument {name}");
     }
     Value::object(members)
 }
@@ -88,13 +72,8 @@ fn literal(json: &Json) -> Value {
 /// The type of an argument that accepts any. Only `nodes` does, and its leaves are strings here.
 fn type_of(value: &Value) -> Type {
     value.as_map().map_or(Type::String, |members| {
-        let members = members
-            .iter()
-            .map(|(name, value)| (name.clone(), type_of(value)));
-        Type::Object(Object {
-            members: members.collect(),
-            optional: Vec::new(),
-        })
+        let members = members.iter().map(|(name, value)| (name.clone(), type_of(value)));
+        Type::Object(Object { members: members.collect(), optional: Vec::new() })
     })
 }
 
@@ -102,16 +81,11 @@ fn type_of(value: &Value) -> Type {
 fn convert(value: &Value, ty: &Type) -> Value {
     match (value.plain(), ty) {
         (Value::Map(_), Type::Object(object)) => Value::object(
-            object
-                .members
-                .iter()
-                .map(|(name, ty)| (name, convert(value.get(name), ty))),
+            object.members.iter().map(|(name, ty)| (name, convert(value.get(name), ty))),
         ),
-        (Value::Map(elements), Type::Map(ty)) => Value::object(
-            elements
-                .iter()
-                .map(|(key, value)| (key, convert(value, ty))),
-        ),
+        (Value::Map(elements), Type::Map(ty)) => {
+            Value::object(elements.iter().map(|(key, value)| (key, convert(value, ty))))
+        }
         (Value::List(elements), Type::List(ty) | Type::Set(ty)) => {
             Value::List(elements.iter().map(|value| convert(value, ty)).collect())
         }
@@ -128,7 +102,8 @@ pub(super) fn received(address: &str, mut value: Value) -> Value {
     convert(&value, &schema(address).ty())
 }
 
-/// The proposed new state: the configuration, with the prior values of computed attributes that it does not set.
+/// The proposed new state: the configuration, with the prior values of computed attributes that it
+/// does not set.
 pub(crate) fn proposed(block: &Block, prior: &Value, config: &Value) -> Value {
     let mut proposed = config.clone();
     for attribute in &block.attributes {

@@ -24,8 +24,7 @@ const SETTLE: Duration = Duration::from_secs(30);
 /// When each member became ready.
 fn start_times(world: &World) -> Vec<Option<i64>> {
     let keys = world.desired.nodes.keys();
-    keys.map(|key| world.process(key).map(|process| process.since_ms))
-        .collect()
+    keys.map(|key| world.process(key).map(|process| process.since_ms)).collect()
 }
 
 fn fingerprints(world: &World) -> Vec<String> {
@@ -56,7 +55,8 @@ fn changed<T: PartialEq>(before: &[T], after: &[T]) -> usize {
     pairs.filter(|(before, after)| before != after).count()
 }
 
-/// Kills each action at several points, and invokes it again at once. An undisturbed run must then have its whole effect.
+/// Kills each action at several points, and invokes it again at once. An undisturbed run must then
+/// have its whole effect.
 pub(super) async fn interrupt(terraform: &mut Terraform) -> Result<(), String> {
     ensure_created(terraform).await?;
     let world = terraform.world.clone();
@@ -67,10 +67,7 @@ pub(super) async fn interrupt(terraform: &mut Terraform) -> Result<(), String> {
             after_apply(terraform, &result)?;
         }
         sleep(SETTLE).await;
-        terraform
-            .refresh()
-            .await
-            .map_err(|why| format!("{why:?}"))?;
+        terraform.refresh().await.map_err(|why| format!("{why:?}"))?;
         let started = start_times(&locked(&world));
         let issued = fingerprints(&locked(&world));
         let result = terraform.invoke(action, Duration::from_hours(1)).await;
@@ -90,19 +87,15 @@ pub(super) async fn interrupt(terraform: &mut Terraform) -> Result<(), String> {
         }
     }
     sleep(SETTLE).await;
-    terraform
-        .refresh()
-        .await
-        .map_err(|why| format!("{why:?}"))?;
+    terraform.refresh().await.map_err(|why| format!("{why:?}"))?;
     match terraform.changes().await {
         Ok(changes) if changes.is_empty() => Ok(()),
-        other => Err(format!(
-            "the plan after the actions is not empty: {other:?}"
-        )),
+        other => Err(format!("the plan after the actions is not empty: {other:?}")),
     }
 }
 
-/// Invokes each action after faults. It may fail, but it repairs nothing, and an apply can still repair everything.
+/// Invokes each action after faults. It may fail, but it repairs nothing, and an apply can still
+/// repair everything.
 pub(super) async fn meet_drift(terraform: &mut Terraform) -> Result<(), String> {
     ensure_created(terraform).await?;
     let world = terraform.world.clone();

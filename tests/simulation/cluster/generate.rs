@@ -47,9 +47,7 @@ pub(crate) async fn rotate_ca(terraform: &mut Terraform) -> Result<(), String> {
     if draw(terraform, 6) == 0 {
         record(terraform, Action::Repair);
         repair(terraform).await?;
-        let next = with(terraform, |world| {
-            world.random.pick(&[Fault::RotateCa, Fault::MoveCa])
-        });
+        let next = with(terraform, |world| world.random.pick(&[Fault::RotateCa, Fault::MoveCa]));
         change(terraform, next, &[]);
         round(terraform, &faults).await?;
     }
@@ -57,8 +55,8 @@ pub(crate) async fn rotate_ca(terraform: &mut Terraform) -> Result<(), String> {
     verify(terraform).await
 }
 
-/// An unmanaged cluster is adopted, converged and moved to the issuer's certificates, while faults occur. Some runs converge at
-/// once, and some end at an earlier stage.
+/// An unmanaged cluster is adopted, converged and moved to the issuer's certificates, while faults
+/// occur. Some runs converge at once, and some end at an earlier stage.
 pub(crate) async fn take_over(terraform: &mut Terraform) -> Result<(), String> {
     let faults = [MINOR, TAKEOVER].concat();
     let converges_at_once = draw(terraform, 3) == 0;
@@ -73,9 +71,7 @@ pub(crate) async fn take_over(terraform: &mut Terraform) -> Result<(), String> {
             round(terraform, &faults).await?;
         }
     }
-    let converges = with(terraform, |world| {
-        world.desired.takeover == Takeover::Converge
-    });
+    let converges = with(terraform, |world| world.desired.takeover == Takeover::Converge);
     if converges && draw(terraform, 4) != 0 {
         record(terraform, Action::Repair);
         repair(terraform).await?;
@@ -170,15 +166,9 @@ pub(crate) async fn interrupt_changes(terraform: &mut Terraform) -> Result<(), S
 
 /// Adds two nodes, kills the apply once one or both are in the member list, and removes them again.
 pub(crate) async fn revert_new_nodes(terraform: &mut Terraform) -> Result<(), String> {
-    terraform
-        .apply(None)
-        .await
-        .map_err(|reason| format!("{reason:?}"))?;
+    terraform.apply(None).await.map_err(|reason| format!("{reason:?}"))?;
     let before = with(terraform, |world| world.desired.nodes.clone());
-    let (listed, world) = (
-        before.len() + 1 + draw(terraform, 2),
-        terraform.world.clone(),
-    );
+    let (listed, world) = (before.len() + 1 + draw(terraform, 2), terraform.world.clone());
     with(terraform, World::add_node);
     with(terraform, World::add_node);
     let grown = async {
@@ -189,7 +179,9 @@ pub(crate) async fn revert_new_nodes(terraform: &mut Terraform) -> Result<(), St
     tokio::select! {
         biased;
         () = grown => {}
-        result = terraform.apply(None) => return Err(format!("the apply ended before it was killed: {result:?}")),
+        result = terraform.apply(None) => return Err(
+            format!("the apply ended before it was killed: {result:?}")
+        ),
     }
     with(terraform, |world| world.desired.nodes = before);
     verify(terraform).await
@@ -197,10 +189,7 @@ pub(crate) async fn revert_new_nodes(terraform: &mut Terraform) -> Result<(), St
 
 /// Adds two nodes whose data transfer takes `minutes`. Returns how many have joined.
 pub(crate) async fn grow_slowly(terraform: &mut Terraform, minutes: i64) -> Result<usize, String> {
-    terraform
-        .apply(None)
-        .await
-        .map_err(|reason| format!("{reason:?}"))?;
+    terraform.apply(None).await.map_err(|reason| format!("{reason:?}"))?;
     let before = with(terraform, |world| {
         world.add_node();
         world.add_node();
@@ -215,8 +204,8 @@ pub(crate) async fn grow_slowly(terraform: &mut Terraform, minutes: i64) -> Resu
     Ok(with(terraform, |world| world.member_list.len()) - before)
 }
 
-/// Returns the members that run after an apply that restarts all three at once, and loses the host of the last one when
-/// the others have started.
+/// Returns the members that run after an apply that restarts all three at once, and loses the host
+/// of the last one when the others have started.
 pub(crate) async fn lose_host_in_full_restart(
     terraform: &mut Terraform,
 ) -> Result<Vec<NodeKey>, String> {
@@ -260,9 +249,7 @@ async fn apply_until_complete(terraform: &mut Terraform) -> Result<(), String> {
     loop {
         kill_after += 1 + draw(terraform, 2 + kill_after / 2);
         record(terraform, Action::StartApply(Some(kill_after as u64)));
-        let result = terraform
-            .apply(Some(Duration::from_secs(kill_after as u64)))
-            .await;
+        let result = terraform.apply(Some(Duration::from_secs(kill_after as u64))).await;
         record(terraform, Action::AwaitApply);
         with(terraform, |world| {
             world.disrupted = None;
@@ -347,11 +334,7 @@ async fn create(terraform: &mut Terraform, faults: &[Fault]) -> Result<(), Strin
             break;
         }
         if draw(terraform, 3) == 0 {
-            change(
-                terraform,
-                Fault::ChangeSnapshotCount,
-                &[(20_000 + attempt).to_string()],
-            );
+            change(terraform, Fault::ChangeSnapshotCount, &[(20_000 + attempt).to_string()]);
         }
     }
     record(terraform, Action::Create);
@@ -364,9 +347,7 @@ pub(super) async fn ensure_created(terraform: &mut Terraform) -> Result<(), Stri
     }
     with(terraform, World::heal);
     let is_down = |world: &World, key: &NodeKey| world.is_unmanaged(key) && !world.serves(key);
-    if with(terraform, |world| {
-        world.keys().iter().any(|key| is_down(world, key))
-    }) {
+    if with(terraform, |world| world.keys().iter().any(|key| is_down(world, key))) {
         // A takeover needs the members to be running again.
         sleep(Duration::from_secs(30)).await;
     }
@@ -383,25 +364,31 @@ pub(super) async fn verify(terraform: &mut Terraform) -> Result<(), String> {
     check_invariants(terraform)
 }
 
-/// Heals all hosts, applies, and checks the result. Returns false if the provider rightly refuses to restart one of two members.
+/// Heals all hosts, applies, and checks the result. Returns false if the provider rightly refuses
+/// to restart one of two members.
 pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
     with(terraform, |world| {
         world.heal();
         world.log("repair");
     });
     sleep(Duration::from_secs(30)).await;
-    // A cluster of two cannot restart a member without an outage. The provider refuses, and the user has to decide.
+    // A cluster of two cannot restart a member without an outage. The provider refuses, and the
+    // user has to decide.
     let members = with(terraform, |world| world.desired.nodes.len());
     let is_two_member_refusal = |reason: &ApplyError| {
-        let is_reported = matches!(reason, ApplyError::Refused(reason) if reason.contains("a two-member cluster loses quorum"));
+        let is_reported = matches!(
+            reason,
+            ApplyError::Refused(reason) if reason.contains("a two-member cluster loses quorum")
+        );
         is_reported && members == 2
     };
     let mut result = apply(terraform).await;
     if matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains(REVERT_NODES_HINT)) {
         result = apply_via_previous_nodes(terraform).await;
     }
-    if matches!(&result, Err(ApplyError::Refused(reason)) if stop_rejected_members(terraform, reason))
-    {
+    if matches!(
+        &result, Err(ApplyError::Refused(reason)) if stop_rejected_members(terraform, reason)
+    ) {
         result = apply(terraform).await;
     }
     check_invariants(terraform)?;
@@ -417,18 +404,10 @@ pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
     let changes = terraform.changes().await.map_err(failed)?;
     if !is_healthy || !changes.is_empty() {
         let changes = changes.join("; ");
-        return Err(format!(
-            "at the end: {status:?}, {drift:?}, and the plan changes: {changes}"
-        ));
+        return Err(format!("at the end: {status:?}, {drift:?}, and the plan changes: {changes}"));
     }
-    with(terraform, |world| {
-        world
-            .desired
-            .nodes
-            .keys()
-            .try_for_each(|key| world.check_member(key))
-    })
-    .map_err(|reason| format!("at the end: {reason}"))?;
+    with(terraform, |world| world.desired.nodes.keys().try_for_each(|key| world.check_member(key)))
+        .map_err(|reason| format!("at the end: {reason}"))?;
     let listed = with(terraform, |world| world.member_list.len());
     if listed != members {
         return Err(format!("at the end: {listed} members are listed"));
@@ -449,12 +428,7 @@ async fn apply(terraform: &mut Terraform) -> Result<(), ApplyError> {
 /// Follows the hint [`REVERT_NODES_HINT`].
 async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), ApplyError> {
     let desired = with(terraform, |world| {
-        let previous = world
-            .applied
-            .as_ref()
-            .expect("a successful apply")
-            .nodes
-            .clone();
+        let previous = world.applied.as_ref().expect("a successful apply").nodes.clone();
         std::mem::replace(&mut world.desired.nodes, previous)
     });
     apply(terraform).await?;
@@ -462,9 +436,10 @@ async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), Apply
     apply(terraform).await
 }
 
-/// Follows the hints to stop members that missed a CA rotation or a change of address. Returns whether there were any.
-/// A hint counts only if the member indeed rejects the current CA and the others have no quorum without it, or if it runs
-/// at another address than the listed one and the cluster has no quorum.
+/// Follows the hints to stop members that missed a CA rotation or a change of address. Returns
+/// whether there were any. A hint counts only if the member indeed rejects the current CA and the
+/// others have no quorum without it, or if it runs at another address than the listed one and the
+/// cluster has no quorum.
 fn stop_rejected_members(terraform: &Terraform, reason: &str) -> bool {
     with(terraform, |world| {
         let mut keys = world.keys();
@@ -496,20 +471,12 @@ async fn check_unreachable_host(terraform: &mut Terraform) -> Result<(), String>
         world.host(&key).update_connections();
         key
     });
-    terraform
-        .refresh()
-        .await
-        .map_err(|reason| format!("{key} is unreachable: {reason:?}"))?;
+    terraform.refresh().await.map_err(|reason| format!("{key} is unreachable: {reason:?}"))?;
     let drift = terraform.state.get("drift").as_list().unwrap_or_default();
     if !drift.is_empty() || terraform.state.get("status").as_str() == Some("ready") {
         return Err(format!("{key} is unreachable: {:?}", terraform.state));
     }
-    if terraform
-        .state
-        .get("nodes")
-        .as_map()
-        .map(std::collections::BTreeMap::len)
-        > Some(1)
+    if terraform.state.get("nodes").as_map().map(std::collections::BTreeMap::len) > Some(1)
         && terraform.changes().await != Ok(Vec::new())
     {
         return Err(format!("{key} is unreachable, and the plan has changes"));

@@ -1,4 +1,5 @@
-//! Migration by joining: old members on hosts that the provider never reaches, and runs that replace them or roll back.
+//! Migration by joining: old members on hosts that the provider never reaches, and runs that
+//! replace them or roll back.
 //!
 //! These runs are repeated by their seed. Their events cannot be replayed.
 
@@ -19,15 +20,11 @@ use crate::model::{
 };
 
 /// What can happen to a host that the provider does not manage.
-const OLD_FAULTS: &[Fault] = &[
-    Fault::Crash,
-    Fault::Reboot,
-    Fault::PowerOff,
-    Fault::ClientWrite,
-];
+const OLD_FAULTS: &[Fault] = &[Fault::Crash, Fault::Reboot, Fault::PowerOff, Fault::ClientWrite];
 
 impl World {
-    /// Starts a cluster under the configured CA on further hosts, and configures the nodes to join it.
+    /// Starts a cluster under the configured CA on further hosts, and configures the nodes to join
+    /// it.
     fn create_old_cluster(&mut self, members: usize) {
         let old = (1..=members).map(|number| {
             let key = NodeKey::parse(&format!("old{number}")).expect("a node key");
@@ -77,17 +74,12 @@ impl World {
     /// Checks the number of old and new members in the member list.
     fn check_listed(&self, old: usize, new: usize) -> Result<(), String> {
         let members = self.member_list.iter();
-        let found = members
-            .filter(|member| member.peer_url.contains("//10.0.2."))
-            .count();
+        let found = members.filter(|member| member.peer_url.contains("//10.0.2.")).count();
         let listed = (found, self.member_list.len() - found);
         if listed == (old, new) {
             return Ok(());
         }
-        Err(format!(
-            "{listed:?} old and new members are listed, expected {:?}",
-            (old, new)
-        ))
+        Err(format!("{listed:?} old and new members are listed, expected {:?}", (old, new)))
     }
 }
 
@@ -97,7 +89,8 @@ enum Command {
     Destroy,
 }
 
-/// The nodes join an old cluster while faults occur. Then they replace its members, or the migration is rolled back.
+/// The nodes join an old cluster while faults occur. Then they replace its members, or the
+/// migration is rolled back.
 pub(crate) async fn migrate(terraform: &mut Terraform) -> Result<(), String> {
     let world = terraform.world.clone();
     let (old, new, rolls_back) = {
@@ -148,7 +141,8 @@ async fn run(
     }
 }
 
-/// Up to four attempts that are killed or disturbed. They may fail, but must not violate an invariant.
+/// Up to four attempts that are killed or disturbed. They may fail, but must not violate an
+/// invariant.
 async fn disturbed(terraform: &mut Terraform, command: Command) -> Result<(), String> {
     let world = terraform.world.clone();
     let draw = |below| locked(&world).random.below(below) as u64;
@@ -176,8 +170,8 @@ async fn disturbed(terraform: &mut Terraform, command: Command) -> Result<(), St
     Ok(())
 }
 
-/// Without faults, the command must succeed. A plan cannot announce steps for facts that need a quorum, so an apply gets a
-/// second attempt.
+/// Without faults, the command must succeed. A plan cannot announce steps for facts that need a
+/// quorum, so an apply gets a second attempt.
 async fn complete(terraform: &mut Terraform, command: Command) -> Result<(), String> {
     locked(&terraform.world).heal();
     sleep(Duration::from_secs(30)).await;
@@ -185,14 +179,18 @@ async fn complete(terraform: &mut Terraform, command: Command) -> Result<(), Str
     after_apply(terraform, &result)?;
     let is_destroy = matches!(command, Command::Destroy);
     if is_destroy
-        && matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains("cannot leave the old cluster"))
+        && matches!(
+            &result,
+            Err(ApplyError::Refused(reason)) if reason.contains("cannot leave the old cluster")
+        )
     {
         // The hint: stopped members must be started first, and broken ones repaired.
         let repaired = run(terraform, Command::Apply, None).await;
         after_apply(terraform, &repaired)?;
     }
-    if matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains("Apply without clients_moved"))
-    {
+    if matches!(
+        &result, Err(ApplyError::Refused(reason)) if reason.contains("Apply without clients_moved")
+    ) {
         // A member that lost its data has not rejoined yet.
         locked(&terraform.world).desired.clients_moved = false;
         let rejoined = run(terraform, Command::Apply, None).await;

@@ -16,16 +16,12 @@ use crate::model::{
 
 /// Creates a cluster, then injects random faults and configuration changes.
 pub(crate) fn random_faults(seed: u64) -> Result<(), String> {
-    simulate_seed(seed, &async |terraform| {
-        generate::random_faults(terraform).await
-    })
+    simulate_seed(seed, &async |terraform| generate::random_faults(terraform).await)
 }
 
 /// Applies every kind of change without faults, killing each apply later than the one before.
 pub(crate) fn interrupt_changes(seed: u64) -> Result<(), String> {
-    simulate_seed(seed, &async |terraform| {
-        generate::interrupt_changes(terraform).await
-    })
+    simulate_seed(seed, &async |terraform| generate::interrupt_changes(terraform).await)
 }
 
 pub(crate) fn interrupt_actions(seed: u64) -> Result<(), String> {
@@ -38,55 +34,40 @@ pub(crate) fn actions_meet_drift(seed: u64) -> Result<(), String> {
 
 /// Adds nodes, kills the apply, and reverts the configuration.
 pub(crate) fn revert_new_nodes(seed: u64) -> Result<(), String> {
-    simulate_seed(seed, &async |terraform| {
-        generate::revert_new_nodes(terraform).await
-    })
+    simulate_seed(seed, &async |terraform| generate::revert_new_nodes(terraform).await)
 }
 
 pub(crate) fn rotate_ca(seed: u64) -> Result<(), String> {
-    simulate_seed(seed, &async |terraform| {
-        generate::rotate_ca(terraform).await
-    })
+    simulate_seed(seed, &async |terraform| generate::rotate_ca(terraform).await)
 }
 
 pub(crate) fn interrupt_rotation(seed: u64) -> Result<(), String> {
-    simulate_seed(seed, &async |terraform| {
-        generate::interrupt_rotation(terraform).await
-    })
+    simulate_seed(seed, &async |terraform| generate::interrupt_rotation(terraform).await)
 }
 
 pub(crate) fn take_over(seed: u64) -> Result<(), String> {
-    simulate_unmanaged(seed, &async |terraform| {
-        generate::take_over(terraform).await
-    })
+    simulate_unmanaged(seed, &async |terraform| generate::take_over(terraform).await)
 }
 
 pub(crate) fn interrupt_takeover(seed: u64) -> Result<(), String> {
-    simulate_unmanaged(seed, &async |terraform| {
-        generate::interrupt_takeover(terraform).await
-    })
+    simulate_unmanaged(seed, &async |terraform| generate::interrupt_takeover(terraform).await)
 }
 
 pub(crate) fn migrate(seed: u64) -> Result<(), String> {
     let mut random = Random::new(seed);
-    let setup = Setup {
-        from_backup: false,
-        ..Setup::generate(seed, &mut random)
-    };
-    simulate(setup, random, &async |terraform| {
-        migration::migrate(terraform).await
-    })
-    .map_err(|report| format!("seed {seed}: {report}"))
+    let setup = Setup { from_backup: false, ..Setup::generate(seed, &mut random) };
+    simulate(setup, random, &async |terraform| migration::migrate(terraform).await)
+        .map_err(|report| format!("seed {seed}: {report}"))
 }
 
-/// Returns how many of two new members have joined after an apply in which their data transfer takes `minutes`.
+/// Returns how many of two new members have joined after an apply in which their data transfer
+/// takes `minutes`.
 pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
-    simulate_seed(0, &async |terraform| {
-        generate::grow_slowly(terraform, minutes).await
-    })
+    simulate_seed(0, &async |terraform| generate::grow_slowly(terraform, minutes).await)
 }
 
-/// Returns how many of three members run after an apply that loses a host while it restarts all of them.
+/// Returns how many of three members run after an apply that loses a host while it restarts all of
+/// them.
 pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
     let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
     simulate(setup, Random::new(0), &async |terraform| {
@@ -113,9 +94,7 @@ pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String>
 pub(crate) fn replay(text: &str) -> Result<(), String> {
     let Scenario { setup, events } = text.parse()?;
     let random = Random::new(setup.latency_seed);
-    simulate(setup, random, &async |terraform| {
-        replay::replay(terraform, &events).await
-    })
+    simulate(setup, random, &async |terraform| replay::replay(terraform, &events).await)
 }
 
 fn simulate_seed<T>(

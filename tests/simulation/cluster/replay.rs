@@ -50,8 +50,8 @@ fn prepare<'a>(world: &Shared, event: &'a Event) -> &'a Action {
     &event.action
 }
 
-/// Runs an apply and the events up to `await-apply`. If apply ended earlier than it did when the events were recorded, the
-/// remaining faults are still injected.
+/// Runs an apply and the events up to `await-apply`. If apply ended earlier than it did when the
+/// events were recorded, the remaining faults are still injected.
 async fn apply(
     terraform: &mut Terraform,
     kill_after: Option<u64>,

@@ -1,6 +1,7 @@
 //! Refreshes, plans and applies a single `etcd_cluster`, and invokes its actions.
 //!
-//! The recorded regressions depend on the exact calls and times of this driver. [`crate::cli`] runs whole configurations.
+//! The recorded regressions depend on the exact calls and times of this driver. [`crate::cli`] runs
+//! whole configurations.
 
 use std::{sync::Arc, time::Duration};
 
@@ -50,11 +51,7 @@ impl Terraform {
     }
 
     fn current(&self) -> Current {
-        Current {
-            state: self.state.clone(),
-            private: self.private.clone(),
-            identity: Value::Null,
-        }
+        Current { state: self.state.clone(), private: self.private.clone(), identity: Value::Null }
     }
 
     fn store(&mut self, outcome: Outcome) -> Result<(), ApplyError> {
@@ -86,11 +83,7 @@ impl Terraform {
         };
         let plan = resource.plan(change.clone()).await;
         errors(&plan.diagnostics)?;
-        Ok(Change {
-            planned: plan.planned,
-            private: plan.private,
-            ..change
-        })
+        Ok(Change { planned: plan.planned, private: plan.private, ..change })
     }
 
     /// The attributes that a plan would change, with their new values.
@@ -99,9 +92,7 @@ impl Terraform {
         let planned = self.plan(&*resource).await?.planned;
         let attributes = planned.as_map().into_iter().flatten();
         let changed = attributes.filter(|(name, value)| self.state.get(name) != *value);
-        Ok(changed
-            .map(|(name, value)| format!("{name}: {value:?}"))
-            .collect())
+        Ok(changed.map(|(name, value)| format!("{name}: {value:?}")).collect())
     }
 
     /// Destroys the resource. The provider is killed after `kill_after` if it is still running.
@@ -117,16 +108,15 @@ impl Terraform {
         locked(&self.world).log("destroy");
         let work = resource.delete(self.current());
         let outcome = match kill_after {
-            Some(kill_after) => timeout(kill_after, work)
-                .await
-                .map_err(|_| ApplyError::Killed)?,
+            Some(kill_after) => timeout(kill_after, work).await.map_err(|_| ApplyError::Killed)?,
             None => work.await,
         };
         drop((provider, resource));
         self.store(outcome)
     }
 
-    /// Plans and invokes an action on the cluster. The provider is killed after `kill_after` if it is still running.
+    /// Plans and invokes an action on the cluster. The provider is killed after `kill_after` if it
+    /// is still running.
     pub(crate) async fn invoke(
         &mut self,
         name: &str,
@@ -170,14 +160,11 @@ impl Terraform {
         locked(&self.world).review_plan(&steps);
         let (planned, is_new) = (change.planned.clone(), self.state.is_null());
         locked(&self.world).is_apply_ending = false;
-        let mut work = if is_new {
-            resource.create(change)
-        } else {
-            resource.update(change)
-        };
+        let mut work = if is_new { resource.create(change) } else { resource.update(change) };
         let outcome = match timeout(kill_after.unwrap_or(Duration::MAX), &mut work).await {
             Ok(outcome) => outcome,
-            // The way out of an unsaved result may be an import, which the runs of the whole product cover.
+            // The way out of an unsaved result may be an import, which the runs of the whole
+            // product cover.
             Err(_) if locked(&self.world).is_apply_ending => (&mut work).await,
             Err(_) => return Err(ApplyError::Killed),
         };

@@ -37,11 +37,7 @@ pub(crate) struct Registration {
 
 impl CaCopy {
     pub(crate) fn new(authority: Authority) -> Self {
-        Self {
-            authority,
-            owner: String::new(),
-            consumers: BTreeMap::new(),
-        }
+        Self { authority, owner: String::new(), consumers: BTreeMap::new() }
     }
 
     /// Adds a consumer to the register. Returns whether it was new.
@@ -51,21 +47,9 @@ impl CaCopy {
             return failed(Kind::Conflict, "another cluster has that name");
         }
         let is_new = known.is_none();
-        let Consumer {
-            name,
-            id,
-            record,
-            client_name,
-        } = consumer;
+        let Consumer { name, id, record, client_name } = consumer;
         if is_new || !record.is_empty() {
-            self.consumers.insert(
-                name,
-                Registration {
-                    id,
-                    record,
-                    client_name,
-                },
-            );
+            self.consumers.insert(name, Registration { id, record, client_name });
         }
         Ok(is_new)
     }
@@ -73,27 +57,10 @@ impl CaCopy {
     /// The facts of a configured and running CA.
     pub(crate) fn fact(&self, query: &CaQuery) -> CaFact {
         let consumers = self.consumers.clone().into_iter();
-        let consumers = consumers.map(
-            |(
-                name,
-                Registration {
-                    id,
-                    record,
-                    client_name,
-                },
-            )| Consumer {
-                name,
-                id,
-                record,
-                client_name,
-            },
-        );
-        let parts = [
-            Part::Root,
-            Part::RootKey,
-            Part::Intermediate,
-            Part::ProvisionerKey,
-        ];
+        let consumers = consumers.map(|(name, Registration { id, record, client_name })| {
+            Consumer { name, id, record, client_name }
+        });
+        let parts = [Part::Root, Part::RootKey, Part::Intermediate, Part::ProvisionerKey];
         CaFact {
             directory: query.directory.clone(),
             present: true,
@@ -102,9 +69,7 @@ impl CaCopy {
             root_pem: self.authority.root_pem(),
             root_not_after_ms: NOT_AFTER_MS,
             intermediate_not_after_ms: NOT_AFTER_MS,
-            parts: parts
-                .map(|part| (part.key().to_owned(), self.authority.fingerprint()))
-                .into(),
+            parts: parts.map(|part| (part.key().to_owned(), self.authority.fingerprint())).into(),
             consumers: consumers.collect(),
             ..CaFact::default()
         }
@@ -117,29 +82,20 @@ fn configuration(directory: &str) -> String {
 
 impl Host {
     pub(crate) fn runs_ca(&self) -> bool {
-        self.ca.is_some()
-            && self
-                .units
-                .get(names::CA_UNIT)
-                .is_some_and(|unit| unit.is_up)
+        self.ca.is_some() && self.units.get(names::CA_UNIT).is_some_and(|unit| unit.is_up)
     }
 
     pub(crate) fn ca_fact(&self, query: &CaQuery) -> CaFact {
-        self.ca
-            .as_ref()
-            .map_or_else(CaFact::default, |copy| CaFact {
-                present: self.files.contains_key(&configuration(&query.directory)),
-                healthy: self.runs_ca(),
-                ..copy.fact(query)
-            })
+        self.ca.as_ref().map_or_else(CaFact::default, |copy| CaFact {
+            present: self.files.contains_key(&configuration(&query.directory)),
+            healthy: self.runs_ca(),
+            ..copy.fact(query)
+        })
     }
 
     /// Only the active node signs. The helper signs a short-lived certificate without step-ca.
     pub(crate) fn check_can_sign(&self, is_short_lived: bool) -> CallResult {
-        let entry = self
-            .ca
-            .as_ref()
-            .and_then(|copy| self.ledger.get(&copy.owner));
+        let entry = self.ca.as_ref().and_then(|copy| self.ledger.get(&copy.owner));
         if entry
             .and_then(|entry| Manifest::parse(&entry.manifest))
             .is_some_and(|manifest| !manifest.signs)
@@ -154,21 +110,13 @@ impl Host {
 
     /// Installs a copy of a CA, unless the host has another CA. Returns whether anything changed.
     pub(crate) fn place_ca(&mut self, directory: &str, copy: CaCopy) -> CallResult<bool> {
-        if self
-            .ca
-            .as_ref()
-            .is_some_and(|there| there.authority != copy.authority)
-        {
+        if self.ca.as_ref().is_some_and(|there| there.authority != copy.authority) {
             return failed(Kind::Conflict, "the host has a different CA");
         }
         self.write(
             &copy.owner,
             directory,
-            File {
-                kind: world::Kind::Directory,
-                mode: 0o750,
-                ..File::public("")
-            },
+            File { kind: world::Kind::Directory, mode: 0o750, ..File::public("") },
         );
         let is_changed = self.ca.as_ref() != Some(&copy);
         self.ca = Some(copy);
@@ -185,15 +133,14 @@ impl World {
             .filter(move |copy| copy.authority == authority)
     }
 
-    /// Generates the keys if there are none, and writes the configuration. Returns whether that changed.
+    /// Generates the keys if there are none, and writes the configuration. Returns whether that
+    /// changed.
     pub(crate) fn initialise_ca(
         &mut self,
         key: &NodeKey,
         request: &InitialiseCaRequest,
     ) -> CallResult<bool> {
-        let unused = Authority::ISSUERS
-            .into_iter()
-            .find(|ca| self.copies(*ca).next().is_none());
+        let unused = Authority::ISSUERS.into_iter().find(|ca| self.copies(*ca).next().is_none());
         let host = self.host(key);
         host.enter(&request.owner, &request.id)?;
         if host.ca.is_none() {
@@ -205,17 +152,10 @@ impl World {
             };
             host.place_ca(
                 &request.directory,
-                CaCopy {
-                    owner: request.owner.clone(),
-                    ..CaCopy::new(authority)
-                },
+                CaCopy { owner: request.owner.clone(), ..CaCopy::new(authority) },
             )?;
         }
         let content = format!("{} {:?}\n", request.listen, request.dns_names);
-        Ok(host.write(
-            &request.owner,
-            &configuration(&request.directory),
-            File::public(content),
-        ))
+        Ok(host.write(&request.owner, &configuration(&request.directory), File::public(content)))
     }
 }

@@ -5,11 +5,8 @@ use semver::Version;
 
 use super::{config::Config, world::World};
 
-pub(crate) const VERSIONS: [Version; 3] = [
-    Version::new(3, 5, 35),
-    Version::new(3, 6, 16),
-    Version::new(3, 7, 3),
-];
+pub(crate) const VERSIONS: [Version; 3] =
+    [Version::new(3, 5, 35), Version::new(3, 6, 16), Version::new(3, 7, 3)];
 
 impl World {
     pub(crate) fn change_version(&mut self) -> &'static str {
@@ -24,10 +21,8 @@ impl World {
     /// Adds, removes or replaces nodes.
     pub(crate) fn change_nodes(&mut self) -> &'static str {
         // The plan refuses to change nodes until the last restore is in the state.
-        let restores = self
-            .applied
-            .as_ref()
-            .is_some_and(|applied| applied.restore != self.desired.restore);
+        let restores =
+            self.applied.as_ref().is_some_and(|applied| applied.restore != self.desired.restore);
         if !self.has_applied_nodes
             || self.has_pending_relocation()
             || self.is_recovering()
@@ -36,7 +31,8 @@ impl World {
             return "a change of nodes is pending";
         }
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();
-        // The nodes may have changed during the last apply, and the plan refuses two exchanges at once.
+        // The nodes may have changed during the last apply, and the plan refuses two exchanges at
+        // once.
         let exchanges = self.applied.as_ref().is_some_and(|applied| {
             applied.has_node_missing_from(&self.desired)
                 && self.desired.has_node_missing_from(applied)
@@ -75,12 +71,14 @@ impl World {
         what
     }
 
-    /// The configurations from which the next plan may start: that of the state, and that of an apply in progress.
+    /// The configurations from which the next plan may start: that of the state, and that of an
+    /// apply in progress.
     pub(crate) fn possible_states(&self) -> impl Iterator<Item = &Config> {
         self.applied.iter().chain(&self.planned)
     }
 
-    /// Whether a change of ports, addresses or disks is pending. No other change that restarts all members is made meanwhile.
+    /// Whether a change of ports, addresses or disks is pending. No other change that restarts all
+    /// members is made meanwhile.
     pub(crate) fn has_pending_relocation(&self) -> bool {
         self.possible_states().any(|applied| {
             let mut nodes = applied.nodes.iter().filter_map(|(key, was)| {
@@ -132,8 +130,7 @@ impl World {
         if !is_only_change || self.desired.nodes.len() < 3 {
             return "disks cannot change now";
         }
-        self.choose(&["/var/lib/etcd", "/srv/data"])
-            .clone_into(&mut self.desired.disks.data);
+        self.choose(&["/var/lib/etcd", "/srv/data"]).clone_into(&mut self.desired.disks.data);
         self.desired.disks.wal = (self.choose(&["separate-wal", "no-separate-wal"])
             == "separate-wal")
             .then(|| "/srv/wal".to_owned());
@@ -148,16 +145,13 @@ impl World {
         if !self.nodes.contains_key(&key) {
             self.assign_new_host(&key);
         }
-        self.desired
-            .nodes
-            .insert(key.clone(), self.nodes[&key].clone());
+        self.desired.nodes.insert(key.clone(), self.nodes[&key].clone());
     }
 
-    /// Destroys the host of a node and gives the node a new one. Returns false if the cluster would not survive that.
+    /// Destroys the host of a node and gives the node a new one. Returns false if the cluster would
+    /// not survive that.
     pub(crate) fn replace_host(&mut self, key: &NodeKey) -> bool {
-        let votes = self.hosts[key]
-            .data
-            .is_some_and(|data| self.votes(data.member_id));
+        let votes = self.hosts[key].data.is_some_and(|data| self.votes(data.member_id));
         let owners = self.hosts.values().filter(|host| host.has_cluster());
         if (votes && self.spare_voters() == 0) || owners.count() < 2 {
             return false;

@@ -101,19 +101,9 @@ impl Config {
             peer_port: 2380,
             snapshot_count: 10_000,
             user: None,
-            disks: Disks {
-                data: "/var/lib/etcd".to_owned(),
-                wal: None,
-            },
-            restore: setup.from_backup.then(|| Restore {
-                from: backup(100),
-                trigger: None,
-            }),
-            takeover: if setup.unmanaged {
-                Takeover::Adopt
-            } else {
-                Takeover::Off
-            },
+            disks: Disks { data: "/var/lib/etcd".to_owned(), wal: None },
+            restore: setup.from_backup.then(|| Restore { from: backup(100), trigger: None }),
+            takeover: if setup.unmanaged { Takeover::Adopt } else { Takeover::Off },
             retire: Vec::new(),
             join_endpoints: Vec::new(),
             clients_moved: false,
@@ -139,12 +129,7 @@ impl Config {
     /// Whether `other` lacks one of these nodes, or has it on another host.
     pub(crate) fn has_node_missing_from(&self, other: &Self) -> bool {
         let mut nodes = self.nodes.iter();
-        nodes.any(|(key, node)| {
-            other
-                .nodes
-                .get(key)
-                .is_none_or(|same| same.host != node.host)
-        })
+        nodes.any(|(key, node)| other.nodes.get(key).is_none_or(|same| same.host != node.host))
     }
 
     fn issuer(&self) -> Value {
@@ -162,10 +147,7 @@ impl Config {
             ("directory", Value::string("/etc/step-ca")),
             ("port", Value::integer(9000_u16)),
             ("root_fingerprint", Value::string(self.ca.fingerprint())),
-            (
-                "urls",
-                Value::strings([format!("https://{}:9000", self.ca_host)]),
-            ),
+            ("urls", Value::strings([format!("https://{}:9000", self.ca_host)])),
             ("nodes", Value::List(vec![node])),
         ])
     }
@@ -180,20 +162,10 @@ impl Config {
             (key.as_str(), node)
         });
         let restore = self.restore.as_ref().map_or(Value::Null, |restore| {
-            let unset = [
-                "gone_nodes",
-                "cluster",
-                "identity",
-                "passphrase",
-                "kms_endpoint",
-                "s3",
-            ];
+            let unset = ["gone_nodes", "cluster", "identity", "passphrase", "kms_endpoint", "s3"];
             let mut block = Value::object(unset.map(|name| (name, Value::Null)));
             block.set("from", Value::string(&restore.from));
-            block.set(
-                "trigger",
-                Value::optional_string(restore.trigger.as_deref()),
-            );
+            block.set("trigger", Value::optional_string(restore.trigger.as_deref()));
             block
         });
         let block = resource.schema().block;
@@ -206,10 +178,7 @@ impl Config {
         value.set("issuer", self.issuer());
         value.set("client_port", Value::integer(self.client_port));
         value.set("peer_port", Value::integer(self.peer_port));
-        value.set(
-            "snapshot_count",
-            Value::integer(i64::from(self.snapshot_count)),
-        );
+        value.set("snapshot_count", Value::integer(i64::from(self.snapshot_count)));
         value.set("restore", restore);
         value.set("data_dir", Value::string(&self.disks.data));
         value.set("wal_dir", Value::optional_string(self.disks.wal.as_deref()));
@@ -221,10 +190,7 @@ impl Config {
             value.set("converge", Value::string("now"));
         }
         if !self.join_endpoints.is_empty() {
-            value.set(
-                "join_endpoints",
-                Value::strings(self.join_endpoints.clone()),
-            );
+            value.set("join_endpoints", Value::strings(self.join_endpoints.clone()));
             value.set("clients_moved", Value::Bool(self.clients_moved));
             value.set("deletion_protection", Value::Bool(false));
         }

@@ -12,12 +12,7 @@ use super::{
 };
 
 pub(crate) fn outcome(is_changed: bool) -> i32 {
-    if is_changed {
-        Outcome::Updated
-    } else {
-        Outcome::NotNeeded
-    }
-    .into()
+    if is_changed { Outcome::Updated } else { Outcome::NotNeeded }.into()
 }
 
 pub(crate) fn ensure_item(
@@ -82,32 +77,22 @@ pub(crate) fn ensure_item(
             let Some(roots) = host.files.get(&trust.roots_path).cloned() else {
                 return failed(Kind::NotFound, format!("{} is missing", trust.roots_path));
             };
-            let identity = File {
-                mode: 0o400,
-                user: trust.user,
-                group: trust.group,
-                ..File::default()
-            };
+            let identity =
+                File { mode: 0o400, user: trust.user, group: trust.group, ..File::default() };
             host.write(owner, &trust.anchors_path, roots)
                 | host.write(owner, &trust.identity_path, identity)
         }
         Item::Revocations(item) => {
             let cluster = Name::parse(&item.cluster).expect("a name");
-            let paths = [
-                revocation::list_path,
-                revocation::copy_path,
-                revocation::crl_path,
-            ]
-            .map(|path| path(&cluster));
+            let paths = [revocation::list_path, revocation::copy_path, revocation::crl_path]
+                .map(|path| path(&cluster));
             let known = paths.iter().filter_map(|path| host.files.get(path));
             let serials = known
                 .flat_map(|file| revocation::parse(&file.content))
                 .chain(item.serials)
                 .collect();
             let file = File::public(revocation::render(&serials));
-            paths
-                .map(|path| host.write(owner, &path, file.clone()))
-                .contains(&true)
+            paths.map(|path| host.write(owner, &path, file.clone())).contains(&true)
         }
         Item::TokenKey(item) => {
             needs(host, &item.user)?;
@@ -166,7 +151,8 @@ pub(crate) fn link_to(target: String) -> File {
 }
 
 impl World {
-    /// Whether a fault has occurred that the provider has not observed yet. It cannot be blamed for the consequences.
+    /// Whether a fault has occurred that the provider has not observed yet. It cannot be blamed for
+    /// the consequences.
     pub(crate) fn is_excused(&self) -> bool {
         self.hosts.values().any(|host| host.has_unobserved_fault)
     }
@@ -182,10 +168,9 @@ impl World {
             // Without a quorum that could reconnect, a rotation restarts all members at once.
             return Ok(());
         }
-        // A rotation needs an outage if only a bare quorum has certificates, and the plan warns of it.
-        let equipped = self
-            .voters()
-            .saturating_sub(self.nodes_without_certificates());
+        // A rotation needs an outage if only a bare quorum has certificates, and the plan warns of
+        // it.
+        let equipped = self.voters().saturating_sub(self.nodes_without_certificates());
         let is_bare_quorum = equipped == self.voters() / 2 + 1;
         let accepts_outage =
             self.voters() == 1 || (self.is_rotating_ca() && (self.voters() == 2 || is_bare_quorum));
@@ -200,9 +185,7 @@ impl World {
         // A member that has lost its address serves no one.
         let host = &self.hosts[key];
         if !host.former_addresses.is_empty()
-            && self
-                .process(key)
-                .is_none_or(|process| host.has_lost_address(process.peer_url()))
+            && self.process(key).is_none_or(|process| host.has_lost_address(process.peer_url()))
         {
             return Ok(());
         }
@@ -218,9 +201,9 @@ impl World {
     /// No other voter may still be down because of the provider.
     fn check_no_other_disruption(&self, key: &NodeKey, what: &str) -> CallResult {
         match &self.disrupted {
-            Some(other) if other != key && !self.is_excused() => violation(format!(
-                "{what} {key}: {other} was disrupted and has not recovered"
-            )),
+            Some(other) if other != key && !self.is_excused() => {
+                violation(format!("{what} {key}: {other} was disrupted and has not recovered"))
+            }
             _ => Ok(()),
         }
     }
@@ -228,9 +211,9 @@ impl World {
     /// The data and keys of a running member must keep their owner.
     pub(crate) fn check_ownership(&self) -> CallResult {
         match self.member_without_access() {
-            Some(key) => violation(format!(
-                "{key} runs, but its data or keys belong to another user"
-            )),
+            Some(key) => {
+                violation(format!("{key} runs, but its data or keys belong to another user"))
+            }
             None => Ok(()),
         }
     }
@@ -284,7 +267,8 @@ impl World {
         Ok(verb == Verb::Restart || before != (unit.is_up, unit.is_enabled))
     }
 
-    /// Whether the member has notified systemd that it is ready. Fails if it has exited or cannot start.
+    /// Whether the member has notified systemd that it is ready. Fails if it has exited or cannot
+    /// start.
     pub(crate) fn has_started(&self, key: &NodeKey) -> CallResult<bool> {
         // The unit is gone if the host was wiped during the wait.
         let unit = self.hosts[key].units.get(&self.unit_name(key));
@@ -297,11 +281,7 @@ impl World {
 
     /// Only a member that is connected to a quorum can change the member list.
     pub(crate) fn require_quorum(&self, key: &NodeKey) -> CallResult {
-        if self.serves(key) {
-            Ok(())
-        } else {
-            failed(Kind::NotYet, "etcdserver: no leader")
-        }
+        if self.serves(key) { Ok(()) } else { failed(Kind::NotYet, "etcdserver: no leader") }
     }
 
     /// The helper must get through the TLS handshake with its local member.
@@ -310,10 +290,7 @@ impl World {
         key: &NodeKey,
         query: Option<&EtcdQuery>,
     ) -> CallResult {
-        let (host, query) = (
-            &self.hosts[key],
-            query.expect("a query for the local member"),
-        );
+        let (host, query) = (&self.hosts[key], query.expect("a query for the local member"));
         match self.process(key) {
             Some(process) if host.can_handshake(query, host, process) => {
                 self.authorise(key, key, query)
@@ -322,7 +299,8 @@ impl World {
         }
     }
 
-    /// The node whose member receives a request from the helper on `from`: its own, or one that is leaving.
+    /// The node whose member receives a request from the helper on `from`: its own, or one that is
+    /// leaving.
     pub(crate) fn receiver(
         &self,
         from: &NodeKey,
@@ -386,11 +364,7 @@ impl World {
 
     pub(crate) fn add_learner(&mut self, via: &NodeKey, url: &str) -> CallResult<u64> {
         self.require_quorum(via)?;
-        if let Some(member) = self
-            .member_list
-            .iter()
-            .find(|member| member.peer_url == url)
-        {
+        if let Some(member) = self.member_list.iter().find(|member| member.peer_url == url) {
             return Ok(member.id);
         }
         if self.member_list.iter().any(|member| member.is_learner) {
@@ -427,11 +401,7 @@ impl World {
     /// Changes a member's peer URL. Existing connections stay open until the member restarts.
     pub(crate) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> CallResult<bool> {
         self.require_quorum(via)?;
-        if self
-            .member_list
-            .iter()
-            .any(|member| member.id != id && member.peer_url == url)
-        {
+        if self.member_list.iter().any(|member| member.id != id && member.peer_url == url) {
             return failed(Kind::Etcd, "etcdserver: Peer URLs already exists");
         }
         let Some(member) = self.member_list.iter_mut().find(|member| member.id == id) else {
@@ -450,9 +420,7 @@ impl World {
             }
         }
         let mut members = self.member_list.iter_mut();
-        let member = members
-            .find(|member| member.id == id)
-            .expect("a listed member");
+        let member = members.find(|member| member.id == id).expect("a listed member");
         url.clone_into(&mut member.peer_url);
         self.commit_membership_change()?;
         Ok(true)

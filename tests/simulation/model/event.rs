@@ -1,7 +1,7 @@
 //! The events of a simulation run, and their text format.
 //!
-//! A scenario file has a `cluster` line and then one event per line. An event may end with `@<hex>`, the state of the random
-//! source that decides elections and replication from then on.
+//! A scenario file has a `cluster` line and then one event per line. An event may end with
+//! `@<hex>`, the state of the random source that decides elections and replication from then on.
 
 use std::{fmt, str::FromStr};
 
@@ -66,7 +66,8 @@ impl Setup {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// A fault or a configuration change, with the choices that it made, such as the file to remove.
+    /// A fault or a configuration change, with the choices that it made, such as the file to
+    /// remove.
     Inject(Fault, NodeKey, Vec<String>),
     /// Powers all hosts on and makes them reachable.
     Heal,
@@ -99,11 +100,7 @@ pub(crate) struct Scenario {
 impl fmt::Display for Scenario {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let setup = &self.setup;
-        write!(
-            out,
-            "cluster {} {} {}",
-            setup.members, setup.version, setup.latency_seed
-        )?;
+        write!(out, "cluster {} {} {}", setup.members, setup.version, setup.latency_seed)?;
         let flags = [
             (" from-backup", setup.from_backup),
             (" clock-skew", setup.clock_skew),
@@ -146,9 +143,7 @@ impl FromStr for Scenario {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut lines = text
-            .lines()
-            .filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let invalid = |line: &str| format!("invalid line in the scenario: {line:?}");
         let first = lines.next().unwrap_or_default();
         Ok(Self {
@@ -167,18 +162,15 @@ fn parse_setup(line: &str) -> Option<Setup> {
     };
     let known = ["from-backup", "clock-skew", "slow-etcd", "unmanaged"];
     let [from_backup, clock_skew, slow_etcd, unmanaged] = known.map(|flag| flags.contains(&flag));
-    flags
-        .iter()
-        .all(|flag| known.contains(flag))
-        .then_some(Setup {
-            members: members.parse().ok()?,
-            version: (*version).to_owned(),
-            latency_seed: seed.parse().ok()?,
-            from_backup,
-            clock_skew,
-            slow_etcd,
-            unmanaged,
-        })
+    flags.iter().all(|flag| known.contains(flag)).then_some(Setup {
+        members: members.parse().ok()?,
+        version: (*version).to_owned(),
+        latency_seed: seed.parse().ok()?,
+        from_backup,
+        clock_skew,
+        slow_etcd,
+        unmanaged,
+    })
 }
 
 fn parse_event(line: &str) -> Option<Event> {
@@ -203,8 +195,5 @@ fn parse_event(line: &str) -> Option<Event> {
         ),
         _ => return None,
     };
-    Some(Event {
-        action,
-        random_state,
-    })
+    Some(Event { action, random_state })
 }

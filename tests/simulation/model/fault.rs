@@ -89,11 +89,8 @@ pub(crate) const CHANGES: &[Fault] = &[
 ];
 
 /// What can happen only while `take_over` is set.
-pub(crate) const TAKEOVER: &[Fault] = &[
-    Fault::RetireJob,
-    Fault::RenewUnmanagedCertificates,
-    Fault::RemoveKeptCertificate,
-];
+pub(crate) const TAKEOVER: &[Fault] =
+    &[Fault::RetireJob, Fault::RenewUnmanagedCertificates, Fault::RemoveKeptCertificate];
 
 impl World {
     /// How many more voters the cluster can lose permanently.
@@ -105,18 +102,18 @@ impl World {
                 |address| file.is_some_and(|file| file.content.contains(&format!("//{address}:")));
             votes && !self.is_isolated(key) && !host.former_addresses.iter().any(listens_at)
         });
-        // While data moves to other disks, the announced removal of a healthy member may be in progress.
-        let moves = self
-            .applied
-            .as_ref()
-            .is_some_and(|applied| applied.disks != self.desired.disks);
+        // While data moves to other disks, the announced removal of a healthy member may be in
+        // progress.
+        let moves =
+            self.applied.as_ref().is_some_and(|applied| applied.disks != self.desired.disks);
         let leaving = usize::from(moves && self.voters() == self.desired.nodes.len());
         healthy
             .count()
             .saturating_sub(leaving + quorum(self.voters().saturating_sub(leaving).max(1)))
     }
 
-    /// Whether an edited peer URL has cut the member off from its peers, or will at its next restart.
+    /// Whether an edited peer URL has cut the member off from its peers, or will at its next
+    /// restart.
     fn is_isolated(&self, key: &NodeKey) -> bool {
         let path = names::configuration(key);
         let file = self.hosts[key].files.get(&path);
@@ -137,20 +134,14 @@ impl World {
     /// Injects and records a fault. It makes the given choices first, and random ones after them.
     pub(crate) fn inject(&mut self, fault: Fault, key: &NodeKey, choices: &[String]) {
         if !self.hosts.contains_key(key) {
-            return self.log(format!(
-                "{} has no effect: there is no host {key}",
-                fault.name()
-            ));
+            return self.log(format!("{} has no effect: there is no host {key}", fault.name()));
         }
         let random_state = Some(self.random.state());
         self.choices.clear();
         self.replayed_choices = choices.iter().cloned().collect();
         self.cause(fault, key);
         let action = Action::Inject(fault, key.clone(), std::mem::take(&mut self.choices));
-        self.scenario.events.push(Event {
-            action,
-            random_state,
-        });
+        self.scenario.events.push(Event { action, random_state });
     }
 
     pub(crate) fn cause(&mut self, fault: Fault, key: &NodeKey) {
@@ -216,7 +207,8 @@ impl World {
         self.log(format!("fault on {key}: {what}"));
     }
 
-    /// Picks one of `options` for the current fault: the recorded one if it is among them, otherwise a random one.
+    /// Picks one of `options` for the current fault: the recorded one if it is among them,
+    /// otherwise a random one.
     pub(crate) fn choose<T: Clone + Display>(&mut self, options: &[T]) -> T {
         let mut chosen = self.random.pick(options);
         if let Some(recorded) = self.replayed_choices.pop_front() {
@@ -294,11 +286,7 @@ impl World {
             return "nothing to disable";
         }
         let name = self.choose(&units);
-        self.host(key)
-            .units
-            .get_mut(&name)
-            .expect("a unit")
-            .is_enabled = false;
+        self.host(key).units.get_mut(&name).expect("a unit").is_enabled = false;
         "a unit is disabled"
     }
 
@@ -314,8 +302,8 @@ impl World {
         "a reboot"
     }
 
-    /// Picks a file to damage. The configuration is exempt once the member has loaded an edit of it: the provider could no
-    /// longer detect which options the member runs with.
+    /// Picks a file to damage. The configuration is exempt once the member has loaded an edit of
+    /// it: the provider could no longer detect which options the member runs with.
     fn choose_file(&mut self, key: &NodeKey) -> Option<String> {
         let exempt = [
             Some(names::joining(key)),
@@ -325,10 +313,7 @@ impl World {
         let is_exempt = |path: &&String| exempt.iter().flatten().any(|exempt| exempt == *path);
         let host = &self.hosts[key];
         // The provider repairs only the files in its ledger.
-        let files = host
-            .files
-            .iter()
-            .filter(|(path, _)| host.recorded.contains_key(*path));
+        let files = host.files.iter().filter(|(path, _)| host.recorded.contains_key(*path));
         let files = files.filter(|(path, file)| file.kind == Kind::File && !is_exempt(path));
         let files: Vec<String> = files.map(|(path, _)| path.clone()).collect();
         (!files.is_empty()).then(|| self.choose(&files))
@@ -411,10 +396,7 @@ impl World {
                 format!("listen-peer-urls: \"{WRONG_PEER_URL}\""),
             )
         } else {
-            (
-                "heartbeat-interval: 250".to_owned(),
-                "heartbeat-interval: 500".to_owned(),
-            )
+            ("heartbeat-interval: 250".to_owned(), "heartbeat-interval: 500".to_owned())
         };
         file.content = file.content.replace(&from, &to);
         file.modified_ms = now_ms;
@@ -426,9 +408,7 @@ impl World {
     }
 
     fn lose_data(&mut self, key: &NodeKey) -> &'static str {
-        let is_spare = self.hosts[key]
-            .data
-            .is_none_or(|data| !self.votes(data.member_id));
+        let is_spare = self.hosts[key].data.is_none_or(|data| !self.votes(data.member_id));
         if !is_spare && self.spare_voters() == 0 {
             return "the cluster cannot lose this data";
         }
@@ -441,9 +421,7 @@ impl World {
     }
 
     fn wipe(&mut self, key: &NodeKey) -> &'static str {
-        let is_spare = self.hosts[key]
-            .data
-            .is_none_or(|data| !self.votes(data.member_id));
+        let is_spare = self.hosts[key].data.is_none_or(|data| !self.votes(data.member_id));
         // The last ledger entry is the only record of the cluster.
         let owners = self.hosts.values().filter(|host| host.has_cluster());
         if (!is_spare && self.spare_voters() == 0)
@@ -472,11 +450,8 @@ impl World {
         }
         // The provider cannot distinguish the removal of a majority from a split brain, and leaves
         // the decision to an operator.
-        let is_removed = |key: &&NodeKey| {
-            self.hosts[*key]
-                .data
-                .is_some_and(|data| !self.votes(data.member_id))
-        };
+        let is_removed =
+            |key: &&NodeKey| self.hosts[*key].data.is_some_and(|data| !self.votes(data.member_id));
         let nodes = &self.desired.nodes;
         if nodes.keys().filter(is_removed).count() >= (nodes.len() / 2).max(2) {
             return "a majority would be outside the member list";
@@ -498,7 +473,8 @@ impl World {
         "the user is deleted"
     }
 
-    /// All members, or all but one, deny requests for the member list, as they do when a permission is missing.
+    /// All members, or all but one, deny requests for the member list, as they do when a permission
+    /// is missing.
     fn deny_member_list(&mut self) -> &'static str {
         for host in self.hosts.values_mut() {
             host.denies_member_list = true;

@@ -9,7 +9,8 @@ use super::{names, world::World};
 #[derive(Clone, Debug)]
 pub(crate) struct Firewall {
     pub(crate) open_ports: Vec<u16>,
-    /// Whether it answers with a reset, which looks like a closed port, instead of dropping the packets.
+    /// Whether it answers with a reset, which looks like a closed port, instead of dropping the
+    /// packets.
     pub(crate) rejects: bool,
 }
 
@@ -49,24 +50,15 @@ impl World {
                 .iter()
                 .find(|(_, node)| node.addresses().iter().any(|own| own == address));
             let Some((key, _)) = found else {
-                response
-                    .cut_off
-                    .insert(dial.clone(), "timed out".to_owned());
+                response.cut_off.insert(dial.clone(), "timed out".to_owned());
                 continue;
             };
             let (host, is_blocked) = (&self.hosts[key], key != from && self.is_blocked(key, dial));
-            let drops = host
-                .firewall
-                .as_ref()
-                .is_some_and(|firewall| !firewall.rejects);
-            let is_held = host
-                .held_ports
-                .get(&resolved)
-                .is_some_and(|until_ms| self.now_ms < *until_ms);
+            let drops = host.firewall.as_ref().is_some_and(|firewall| !firewall.rejects);
+            let is_held =
+                host.held_ports.get(&resolved).is_some_and(|until_ms| self.now_ms < *until_ms);
             if !host.is_powered || (is_blocked && drops) {
-                response
-                    .cut_off
-                    .insert(dial.clone(), "timed out".to_owned());
+                response.cut_off.insert(dial.clone(), "timed out".to_owned());
             } else if is_blocked || (self.listener(key, port).is_none() && !is_held) {
                 response.refused.push(dial.clone());
             } else {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use planner::host::rendered_file::sha256;
 use tokio::time::Instant;
 
-/// The latencies of one host. They do not use the world's random source, so calls to other hosts cannot change them.
+/// The latencies of one host. They do not use the world's random source, so calls to other hosts
+/// cannot change them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Latency {
     calls: u64,
@@ -16,8 +17,9 @@ pub(crate) struct Latency {
 impl Latency {
     /// The latency of a call that arrives now.
     ///
-    /// Calls that arrive at the same simulated instant take equally long. Their order depends on real threads, because the
-    /// provider reads archives from disk, and must not change the outcome of a run.
+    /// Calls that arrive at the same simulated instant take equally long. Their order depends on
+    /// real threads, because the provider reads archives from disk, and must not change the outcome
+    /// of a run.
     pub(crate) fn next(&mut self, seed: u64, host: &str) -> Duration {
         self.calls += 1;
         let now = Instant::now();

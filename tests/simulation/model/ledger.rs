@@ -17,22 +17,17 @@ pub(crate) struct Entry {
 }
 
 impl Host {
-    /// The entry of a resource, which is created on first use. An entry with another ID is a conflict.
+    /// The entry of a resource, which is created on first use. An entry with another ID is a
+    /// conflict.
     pub(crate) fn enter(&mut self, owner: &str, id: &str) -> CallResult<&mut Entry> {
         let entry = self
             .ledger
             .entry(owner.to_owned())
-            .or_insert_with(|| Entry {
-                id: id.to_owned(),
-                ..Entry::default()
-            });
+            .or_insert_with(|| Entry { id: id.to_owned(), ..Entry::default() });
         if entry.id == id {
             Ok(entry)
         } else {
-            failed(
-                Kind::Conflict,
-                format!("it was created with the ID {}", entry.id),
-            )
+            failed(Kind::Conflict, format!("it was created with the ID {}", entry.id))
         }
     }
 
@@ -41,10 +36,7 @@ impl Host {
     }
 
     pub(crate) fn claim(&mut self, owner: &str, path: &str) {
-        self.claims
-            .entry(path.to_owned())
-            .or_default()
-            .insert(owner.to_owned());
+        self.claims.entry(path.to_owned()).or_default().insert(owner.to_owned());
     }
 
     /// An owner of `path`, if possible one of `preferred`.
@@ -56,8 +48,7 @@ impl Host {
     /// Records a file in the ledger and writes it. Returns whether it changed.
     pub(crate) fn write(&mut self, owner: &str, path: &str, file: File) -> bool {
         self.claim(owner, path);
-        self.recorded
-            .insert(path.to_owned(), sha256(file.content.as_bytes()));
+        self.recorded.insert(path.to_owned(), sha256(file.content.as_bytes()));
         let is_same = self.files.get(path).is_some_and(|there| {
             there.content == file.content
                 && there.mode == file.mode
@@ -74,9 +65,8 @@ impl Host {
     pub(crate) fn uninstall(&mut self, owner: &str) {
         self.ledger.remove(owner);
         self.journal.remove(owner);
-        let released = self
-            .claims
-            .extract_if(.., |_, owners| owners.remove(owner) && owners.is_empty());
+        let released =
+            self.claims.extract_if(.., |_, owners| owners.remove(owner) && owners.is_empty());
         for (path, _) in released {
             self.files.remove(&path);
             self.recorded.remove(&path);
@@ -104,11 +94,8 @@ impl World {
         if entry.is_some_and(|entry| entry.id != id) {
             return failed(Kind::Conflict, "it was created with another ID");
         }
-        let (was_there, data, ca) = (
-            entry.is_some(),
-            host.data,
-            host.ca.as_ref().map(|copy| copy.authority),
-        );
+        let (was_there, data, ca) =
+            (entry.is_some(), host.data, host.ca.as_ref().map(|copy| copy.authority));
         host.uninstall(owner);
         if is_requested {
             if self.voters_with_data() == 0 && data.is_some() {
@@ -120,9 +107,7 @@ impl World {
         {
             return violation(format!("{key} is uninstalled while its member is a voter"));
         } else if ca.is_some_and(|ca| self.copies(ca).next().is_none()) {
-            return violation(format!(
-                "the last copy of the CA's keys is removed from {key}"
-            ));
+            return violation(format!("the last copy of the CA's keys is removed from {key}"));
         }
         Ok(was_there)
     }

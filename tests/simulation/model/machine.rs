@@ -11,15 +11,12 @@ use super::{
 impl Host {
     /// Whether its member panics at the leader's first heartbeat.
     pub(crate) fn has_stale_data(&self) -> bool {
-        self.data
-            .is_some_and(|data| Some(data.member_id) == self.reverted_member)
+        self.data.is_some_and(|data| Some(data.member_id) == self.reverted_member)
     }
 
     /// Whether the machine no longer has the address in a URL.
     pub(crate) fn has_lost_address(&self, url: &str) -> bool {
-        self.former_addresses
-            .iter()
-            .any(|address| url.contains(&format!("//{address}:")))
+        self.former_addresses.iter().any(|address| url.contains(&format!("//{address}:")))
     }
 }
 
@@ -50,21 +47,17 @@ impl World {
     /// Replaces a machine with an empty one at the same address.
     pub(crate) fn rebuild(&mut self, key: &NodeKey) {
         let Node { host, address, .. } = self.nodes[key].clone();
-        let node = Node {
-            host,
-            address,
-            ..Node::at(self.next_address())
-        };
+        let node = Node { host, address, ..Node::at(self.next_address()) };
         self.change_machine(key, node);
         self.reinstall(key);
     }
 
-    /// Boots a machine from a snapshot of its disk that predates the last applies and the member's last writes.
+    /// Boots a machine from a snapshot of its disk that predates the last applies and the member's
+    /// last writes.
     pub(crate) fn revert_disk(&mut self, key: &NodeKey) {
         self.unit(key).process = None;
         let host = self.host(key);
-        host.files
-            .retain(|path, _| !path.starts_with(names::GENERATIONS));
+        host.files.retain(|path, _| !path.starts_with(names::GENERATIONS));
         host.reverted_member = host.data.map(|data| data.member_id);
     }
 
@@ -72,32 +65,18 @@ impl World {
     pub(crate) fn readdress(&mut self, key: &NodeKey, address: String) {
         let former = self.nodes[key].clone();
         self.host(key).former_addresses.extend(former.addresses());
-        self.host(key)
-            .former_addresses
-            .retain(|lost| *lost != address);
-        self.change_machine(
-            key,
-            Node {
-                host: address.clone(),
-                address,
-                ..former
-            },
-        );
+        self.host(key).former_addresses.retain(|lost| *lost != address);
+        self.change_machine(key, Node { host: address.clone(), address, ..former });
     }
 
     /// A copy of the machine takes its place, and generates its own ID.
     pub(crate) fn renew_machine_id(&mut self, key: &NodeKey) {
         let machine_id = Node::at(self.next_address()).machine_id;
-        self.change_machine(
-            key,
-            Node {
-                machine_id,
-                ..self.nodes[key].clone()
-            },
-        );
+        self.change_machine(key, Node { machine_id, ..self.nodes[key].clone() });
     }
 
-    /// Gives the machine of `key` a copy of another one's disk. The copied services cannot bind their addresses.
+    /// Gives the machine of `key` a copy of another one's disk. The copied services cannot bind
+    /// their addresses.
     pub(crate) fn copy_disk(&mut self, original: &NodeKey, key: &NodeKey) {
         let Host {
             files,
@@ -122,12 +101,6 @@ impl World {
             ..Host::empty(key)
         };
         let machine_id = self.nodes[original].machine_id.clone();
-        self.change_machine(
-            key,
-            Node {
-                machine_id,
-                ..self.nodes[key].clone()
-            },
-        );
+        self.change_machine(key, Node { machine_id, ..self.nodes[key].clone() });
     }
 }

@@ -55,9 +55,8 @@ pub(crate) fn dns_name(address: &str) -> String {
 
 /// Replaces the DNS name in a URL or an endpoint with its address.
 pub(crate) fn resolve(text: &str) -> String {
-    let parts = text
-        .split_once("ip-")
-        .and_then(|(start, rest)| Some((start, rest.split_once(".test")?)));
+    let parts =
+        text.split_once("ip-").and_then(|(start, rest)| Some((start, rest.split_once(".test")?)));
     match parts {
         Some((start, (name, end))) => format!("{start}{}{end}", name.replace('-', ".")),
         None => text.to_owned(),

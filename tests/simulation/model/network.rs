@@ -27,10 +27,7 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn new(world: &Shared) -> Arc<Self> {
-        Arc::new(Self {
-            world: world.clone(),
-            connections: AtomicU64::new(0),
-        })
+        Arc::new(Self { world: world.clone(), connections: AtomicU64::new(0) })
     }
 }
 
@@ -61,16 +58,11 @@ fn verify_host_key(target: &Target, presented: String) -> Result<(), Arc<HostKey
 impl Dial for Network {
     fn dial(&self, target: &Target) -> Result<Wire, Error> {
         let world = locked(&self.world);
-        let authority = Authority::ISSUERS
-            .into_iter()
-            .find(|ca| ca.hosts().contains(&target.host.as_str()));
+        let authority =
+            Authority::ISSUERS.into_iter().find(|ca| ca.hosts().contains(&target.host.as_str()));
         let (location, answers, is_up) = if let Some(authority) = authority {
             let ca = &world.cas[&authority];
-            (
-                Location::Ca(authority),
-                ca.is_reachable,
-                ca.online.subscribe(),
-            )
+            (Location::Ca(authority), ca.is_reachable, ca.online.subscribe())
         } else {
             let mut nodes = world.nodes.iter();
             let Some((key, node)) = nodes.find(|(_, node)| node.host == target.host) else {
@@ -81,11 +73,7 @@ impl Dial for Network {
             if host.answers() {
                 verify_host_key(target, node.host_key())?;
             }
-            (
-                Location::Host(key.clone()),
-                host.answers(),
-                host.online.subscribe(),
-            )
+            (Location::Host(key.clone()), host.answers(), host.online.subscribe())
         };
         if !answers {
             return Err(timeout_error(target));
@@ -100,9 +88,6 @@ impl Dial for Network {
         // The server ends with its connection.
         let server = Server::builder().add_service(NodeServer::new(helper));
         tokio::spawn(server.serve_with_incoming(tokio_stream::once(Ok::<_, io::Error>(theirs))));
-        Ok(Wire {
-            stream: ours,
-            is_up,
-        })
+        Ok(Wire { stream: ours, is_up })
     }
 }

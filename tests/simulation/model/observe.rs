@@ -31,12 +31,7 @@ impl World {
         let ahead_ms = [0, 3_600_000, 30_000][number % 3];
         let times = (answer.host.iter_mut().map(|host| &mut host.now_ms))
             .chain(answer.files.iter_mut().map(|file| &mut file.modified_ms))
-            .chain(
-                answer
-                    .units
-                    .iter_mut()
-                    .map(|unit| &mut unit.active_since_ms),
-            )
+            .chain(answer.units.iter_mut().map(|unit| &mut unit.active_since_ms))
             .chain(answer.journal.iter_mut().map(|entry| &mut entry.started_ms));
         for time in times.filter(|time| **time != 0) {
             *time += ahead_ms;
@@ -50,9 +45,7 @@ impl World {
             self.host(key).has_unobserved_fault = false;
         }
         let until_ms = self.now_ms + i64::from(request.listen_ms);
-        self.host(key)
-            .held_ports
-            .insert(request.listen_on.clone(), until_ms);
+        self.host(key).held_ports.insert(request.listen_on.clone(), until_ms);
         let host = &self.hosts[key];
         let node = &self.nodes[key];
         let address = node.host.clone();
@@ -61,11 +54,7 @@ impl World {
         let owners = host.ledger.iter().filter(|(owner, _)| is_requested(owner));
         let journal = host.journal.values();
         let mut response = ObserveResponse {
-            cas: request
-                .cas
-                .iter()
-                .map(|query| host.ca_fact(query))
-                .collect(),
+            cas: request.cas.iter().map(|query| host.ca_fact(query)).collect(),
             host: Some(Machine {
                 machine_id: node.machine_id.clone(),
                 architecture: "x86_64".to_owned(),
@@ -80,27 +69,15 @@ impl World {
                 .iter()
                 .map(|query| self.file(key, query, &request.owners))
                 .collect(),
-            units: request
-                .units
-                .iter()
-                .map(|name| unit(host, name, self.now_ms))
-                .collect(),
+            units: request.units.iter().map(|name| unit(host, name, self.now_ms)).collect(),
             certificates: request
                 .certificates
                 .iter()
                 .map(|query| host.certificate_fact(query))
                 .collect(),
-            etcd: request
-                .etcd
-                .iter()
-                .map(|query| self.query_etcd(key, query))
-                .collect(),
+            etcd: request.etcd.iter().map(|query| self.query_etcd(key, query)).collect(),
             peer_ports: vec![self.peer_port_state(key).into(); request.peer_ports.len()],
-            ports: request
-                .ports
-                .iter()
-                .map(|port| self.port(key, *port))
-                .collect(),
+            ports: request.ports.iter().map(|port| self.port(key, *port)).collect(),
             users: request
                 .users
                 .iter()
@@ -119,10 +96,7 @@ impl World {
                     ..OwnerFact::default()
                 })
                 .collect(),
-            journal: journal
-                .filter(|entry| is_requested(&entry.owner))
-                .cloned()
-                .collect(),
+            journal: journal.filter(|entry| is_requested(&entry.owner)).cloned().collect(),
             space: request
                 .space
                 .iter()
@@ -133,18 +107,11 @@ impl World {
                 })
                 .collect(),
             timer_helper_version: if host.has_timer_helper { "1" } else { "" }.to_owned(),
-            sources: if request.peers.is_empty() {
-                vec![]
-            } else {
-                vec![address]
-            },
+            sources: if request.peers.is_empty() { vec![] } else { vec![address] },
             issuers: request
                 .issuers
                 .iter()
-                .map(|path| IssuerFact {
-                    path: path.clone(),
-                    error: self.issuer_error(host, path),
-                })
+                .map(|path| IssuerFact { path: path.clone(), error: self.issuer_error(host, path) })
                 .collect(),
             shown: request
                 .shown
@@ -159,12 +126,7 @@ impl World {
                 .flatten()
                 .into_iter()
                 .collect(),
-            jobs: host
-                .jobs
-                .iter()
-                .filter(|_| request.all_processes)
-                .cloned()
-                .collect(),
+            jobs: host.jobs.iter().filter(|_| request.all_processes).cloned().collect(),
             ..ObserveResponse::default()
         };
         self.probe_firewalls(key, &request.dials, &mut response);
@@ -173,11 +135,7 @@ impl World {
 
     /// A process of the model needs no time to load its database.
     fn peer_port_state(&self, key: &NodeKey) -> PeerPortState {
-        if self.process(key).is_some() {
-            PeerPortState::Serving
-        } else {
-            PeerPortState::Starting
-        }
+        if self.process(key).is_some() { PeerPortState::Serving } else { PeerPortState::Starting }
     }
 
     /// Why the CA of the issuer file `path` does not answer a renewal. Empty if it does.
@@ -199,10 +157,7 @@ impl World {
         request: &ObserveRequest,
     ) -> ObserveResponse {
         let ca = |query| self.cas[&authority].copy.fact(query);
-        ObserveResponse {
-            cas: request.cas.iter().map(ca).collect(),
-            ..ObserveResponse::default()
-        }
+        ObserveResponse { cas: request.cas.iter().map(ca).collect(), ..ObserveResponse::default() }
     }
 
     fn file(&self, key: &NodeKey, query: &FileQuery, owners: &[String]) -> FileFact {
@@ -258,20 +213,14 @@ impl World {
             modified_ms: file.modified_ms,
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
-            owner: host
-                .owner_of(&query.path, owners)
-                .cloned()
-                .unwrap_or_default(),
+            owner: host.owner_of(&query.path, owners).cloned().unwrap_or_default(),
             is_created: recorded.is_some(),
             ..FileFact::default()
         }
     }
 
     fn port(&self, key: &NodeKey, port: u32) -> PortFact {
-        let claim = self.hosts[key]
-            .ledger
-            .iter()
-            .find(|(_, entry)| entry.ports.contains(&port));
+        let claim = self.hosts[key].ledger.iter().find(|(_, entry)| entry.ports.contains(&port));
         let listener = self.listener(key, &port.to_string());
         PortFact {
             port,
@@ -295,9 +244,7 @@ impl World {
         }
         let is_local = endpoint.contains("//127.0.0.1:");
         let is_there = |key: &&NodeKey| {
-            let urls = self
-                .process(key)
-                .map(|process| &process.options["listen-client-urls"]);
+            let urls = self.process(key).map(|process| &process.options["listen-client-urls"]);
             urls.is_some_and(|urls| urls.contains(endpoint))
                 && !self.is_blocked(key, endpoint)
                 && !self.hosts[*key].has_lost_address(endpoint)
@@ -350,10 +297,7 @@ impl World {
             ..EtcdFact::default()
         };
         if self.database.has_space_alarm && fact.linearizable {
-            fact.alarms.push(EtcdAlarm {
-                member_id: fact.leader_id,
-                kind: "NOSPACE".to_owned(),
-            });
+            fact.alarms.push(EtcdAlarm { member_id: fact.leader_id, kind: "NOSPACE".to_owned() });
             fact.has_history = self.database.history_bytes > 0;
         }
         if self.authorise(from, key, query).is_err() {
@@ -387,10 +331,7 @@ impl World {
 }
 
 fn absent(path: &str) -> FileFact {
-    FileFact {
-        path: path.to_owned(),
-        ..FileFact::default()
-    }
+    FileFact { path: path.to_owned(), ..FileFact::default() }
 }
 
 fn unit(host: &Host, name: &str, now_ms: i64) -> UnitFact {
@@ -429,14 +370,10 @@ fn unit(host: &Host, name: &str, now_ms: i64) -> UnitFact {
         }
         .to_owned(),
         active_since_ms: since_ms,
-        executable_sha256: process
-            .map(|process| process.binary.clone())
-            .unwrap_or_default(),
+        executable_sha256: process.map(|process| process.binary.clone()).unwrap_or_default(),
         exec_start: command.map(str::to_owned).into_iter().collect(),
         user: user.unwrap_or_default().to_owned(),
-        runs_as: process
-            .map(|process| process.user.clone())
-            .unwrap_or_default(),
+        runs_as: process.map(|process| process.user.clone()).unwrap_or_default(),
         restarts: unit.restarts,
         has_stale_data: name == host.member_unit
             && unit.is_up

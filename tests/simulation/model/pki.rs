@@ -1,7 +1,8 @@
 //! CAs, certificates and trust.
 //!
-//! Like etcd, a member reads its trusted roots when it starts, and its own certificates at each handshake. Unlike etcd, it keeps
-//! no connection to a peer that it would now reject: a safe rotation must not depend on connections that happen to stay open.
+//! Like etcd, a member reads its trusted roots when it starts, and its own certificates at each
+//! handshake. Unlike etcd, it keeps no connection to a peer that it would now reject: a safe
+//! rotation must not depend on connections that happen to stay open.
 
 use std::collections::BTreeMap;
 
@@ -135,7 +136,8 @@ impl Host {
         file.map_or_else(Vec::new, |file| Authority::in_bundle(&file.content))
     }
 
-    /// Reads the section `side` ("peer" or "client") as `user`. `None` if etcd would fail to start with it.
+    /// Reads the section `side` ("peer" or "client") as `user`. `None` if etcd would fail to start
+    /// with it.
     pub(crate) fn load_tls(
         &self,
         options: &BTreeMap<String, String>,
@@ -157,11 +159,7 @@ impl Host {
             // The previous tool's certificates lack that name.
             roots.retain(|root| *root != Authority::Previous);
         }
-        is_loaded.then(|| Tls {
-            certificate_path: path.to_owned(),
-            roots,
-            requires_certificate,
-        })
+        is_loaded.then(|| Tls { certificate_path: path.to_owned(), roots, requires_certificate })
     }
 
     /// Answers a query for a leaf certificate or a bundle of roots.
@@ -176,10 +174,7 @@ impl Host {
                 ..CertificateFact::default()
             };
         };
-        let mut fact = CertificateFact {
-            path,
-            ..certificate.fact.clone()
-        };
+        let mut fact = CertificateFact { path, ..certificate.fact.clone() };
         if query.key_path.is_empty() {
             (fact.key_present, fact.key_matches) = (false, false);
             (fact.key_user, fact.key_mode) = (String::new(), 0);
@@ -203,9 +198,7 @@ impl Host {
         process: &Process,
     ) -> bool {
         let own = self.certificates.get(&query.certificate_path);
-        let presented = server
-            .certificates
-            .get(&process.client_tls.certificate_path);
+        let presented = server.certificates.get(&process.client_tls.certificate_path);
         own.zip(presented).is_some_and(|(own, presented)| {
             let has_name = query.server_name.is_empty()
                 || presented.fact.dns_names.contains(&query.server_name);
@@ -230,13 +223,12 @@ impl World {
         format!("{:064x}", self.issued_certificates)
     }
 
-    /// Of the running members `keys`, those that accept each other's peer certificates and have the most votes.
+    /// Of the running members `keys`, those that accept each other's peer certificates and have the
+    /// most votes.
     pub(crate) fn largest_trusting_group(&self, keys: Vec<NodeKey>) -> Vec<NodeKey> {
         let peer = |key: &NodeKey| {
             let process = self.process(key).expect("a running member");
-            let certificate = self.hosts[key]
-                .certificates
-                .get(&process.peer_tls.certificate_path);
+            let certificate = self.hosts[key].certificates.get(&process.peer_tls.certificate_path);
             (process, certificate.map(|certificate| certificate.issuer))
         };
         let mut issuers: Vec<Authority> = keys.iter().filter_map(|key| peer(key).1).collect();
@@ -251,10 +243,7 @@ impl World {
             return keys;
         }
         let groups = (1..1_usize << issuers.len()).map(|subset| {
-            let chosen = issuers
-                .iter()
-                .enumerate()
-                .filter(|(bit, _)| subset >> bit & 1 == 1);
+            let chosen = issuers.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1);
             let chosen: Vec<Authority> = chosen.map(|(_, ca)| *ca).collect();
             let group = keys.iter().filter(|key| fits(key, &chosen));
             group.cloned().collect::<Vec<_>>()
@@ -268,9 +257,7 @@ impl World {
 
     fn lacks_certificate(&self, key: &NodeKey) -> bool {
         Role::ALL.into_iter().any(|role| {
-            let certificate = self.hosts[key]
-                .certificates
-                .get(&names::certificate(key, role));
+            let certificate = self.hosts[key].certificates.get(&names::certificate(key, role));
             !certificate.is_some_and(Certificate::is_usable)
         })
     }
@@ -281,8 +268,8 @@ impl World {
         keys.filter(|key| self.lacks_certificate(key)).count()
     }
 
-    /// Reads the steps of a plan as its user would. A rotation may stop a serving cluster only if it says so, and only if too
-    /// few members were left with usable certificates.
+    /// Reads the steps of a plan as its user would. A rotation may stop a serving cluster only if
+    /// it says so, and only if too few members were left with usable certificates.
     pub(crate) fn review_plan(&mut self, steps: &str) {
         let is_equipped = |key: &&NodeKey| {
             let host = &self.hosts[*key];
@@ -304,10 +291,7 @@ impl World {
         let before = self.voting().len();
         let had_quorum = self.has_quorum();
         let path = certificate.fact.path.clone();
-        let replaced = self
-            .host(key)
-            .certificates
-            .insert(path.clone(), certificate);
+        let replaced = self.host(key).certificates.insert(path.clone(), certificate);
         // A member whose peer certificate was unusable could not have reconnected before either.
         let was_unusable = path == names::certificate(key, Role::Peer)
             && replaced.is_some_and(|old| !old.is_usable());
@@ -329,9 +313,7 @@ impl World {
             return None;
         };
         let certificate = self.hosts[key].certificates.get(&tls.certificate_path)?;
-        certificate
-            .is_usable()
-            .then(|| certificate.fact.fingerprint.clone())
+        certificate.is_usable().then(|| certificate.fact.fingerprint.clone())
     }
 
     /// Whether the configuration names another CA than the last successful apply did.
@@ -368,7 +350,8 @@ impl World {
         "the CA has another address"
     }
 
-    /// Whether `key` has the last copy of the old root. A rotation reads it from a member, and the user must supply it otherwise.
+    /// Whether `key` has the last copy of the old root. A rotation reads it from a member, and the
+    /// user must supply it otherwise.
     pub(crate) fn has_last_old_root(&self, key: &NodeKey) -> Option<String> {
         let applied = self.applied.as_ref().filter(|_| self.is_rotating_ca())?;
         let path = applied.ca.root_path();
@@ -389,7 +372,8 @@ impl World {
             let presented = issuer_of(&tls.certificate_path);
             if presented != Some(issuer) || (tls.requires_certificate && tls.roots != roots) {
                 return Err(format!(
-                    "{key} presents a certificate of {presented:?} and trusts {:?}, expected {issuer:?} and {roots:?}",
+                    "{key} presents a certificate of {presented:?} and trusts {:?}, expected \
+                     {issuer:?} and {roots:?}",
                     tls.roots
                 ));
             }
@@ -398,9 +382,7 @@ impl World {
             return Ok(());
         }
         if issuer_of(&names::certificate(key, Role::Client)) != Some(ca) {
-            return Err(format!(
-                "the client certificate of {key} is not from {ca:?}"
-            ));
+            return Err(format!("the client certificate of {key} is not from {ca:?}"));
         }
         let mut copies = self.copies(ca).chain([&self.cas[&ca].copy]);
         if !copies.any(|copy| copy.consumers.contains_key(names::CLUSTER)) {

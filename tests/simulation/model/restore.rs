@@ -24,16 +24,8 @@ pub(crate) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 pub(crate) fn backup(index: u64) -> String {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("snapshots");
     let path = directory.join(format!("{index}.db"));
-    let point = Point {
-        revision: index.cast_signed(),
-        ..Point::default()
-    };
-    let content = Snapshot {
-        point,
-        index,
-        ..Snapshot::default()
-    }
-    .to_bytes();
+    let point = Point { revision: index.cast_signed(), ..Point::default() };
+    let content = Snapshot { point, index, ..Snapshot::default() }.to_bytes();
     if !fs::read(&path).is_ok_and(|cached| cached == content) {
         fs::create_dir_all(&directory).expect("a directory");
         // A parallel run may be writing the same backup.
@@ -57,9 +49,8 @@ impl World {
     /// Configures a restore from a backup.
     pub(crate) fn restore_backup(&mut self) -> &'static str {
         // A member whose node is removed in the same apply would keep running with the old data.
-        let removes = self
-            .possible_states()
-            .any(|state| state.has_node_missing_from(&self.desired));
+        let removes =
+            self.possible_states().any(|state| state.has_node_missing_from(&self.desired));
         let is_steady = self.has_applied_nodes && !removes && !self.has_pending_relocation();
         if self.is_recovering() || self.acknowledged == 0 || !is_steady {
             return "a restore is not possible now";
@@ -70,10 +61,7 @@ impl World {
     }
 
     pub(crate) fn request_restore(&mut self, from: String) {
-        self.desired.restore = Some(Restore {
-            from,
-            trigger: Some(self.now_ms.to_string()),
-        });
+        self.desired.restore = Some(Restore { from, trigger: Some(self.now_ms.to_string()) });
         self.recovery = Recovery::Requested;
     }
 
@@ -97,9 +85,7 @@ impl World {
         // The nodes may have changed during the last apply.
         let is_steady = self.has_applied_nodes
             && voters.len() == self.member_list.len()
-            && voters
-                .iter()
-                .all(|key| self.desired.nodes.contains_key(key));
+            && voters.iter().all(|key| self.desired.nodes.contains_key(key));
         if self.is_recovering() || voters.len() < 3 || !is_steady || self.has_pending_relocation() {
             return "the quorum is not lost";
         }
@@ -129,7 +115,8 @@ impl World {
         self.acknowledged = data.index;
         self.database.start.history += 1;
         self.leader = None;
-        // An interrupted recovery can leave the option behind. It does not fulfil a later request for a backup.
+        // An interrupted recovery can leave the option behind. It does not fulfil a later request
+        // for a backup.
         let requested = self.desired.restore.as_ref();
         if requested.is_none_or(Restore::is_from_member) {
             self.mark_restored();
@@ -190,19 +177,14 @@ impl World {
             })
         });
         if let Some(other) = others.next() {
-            return violation(format!(
-                "{key} is restored while {other} runs with the old data"
-            ));
+            return violation(format!("{key} is restored while {other} runs with the old data"));
         }
         if !self.member_list.is_empty() && !self.is_recovering() {
             return violation(format!("{key} is restored without a request"));
         }
         let voters = self.member_list.iter().filter(|member| !member.is_learner);
         let voters = voters.map(|member| member.id).collect();
-        self.replaced_clusters.push(ReplacedCluster {
-            cluster_id: self.cluster_id,
-            voters,
-        });
+        self.replaced_clusters.push(ReplacedCluster { cluster_id: self.cluster_id, voters });
         let initial = request.initial_cluster.split(',');
         let members = initial.filter_map(|entry| entry.split_once('='));
         self.member_list = members
@@ -214,29 +196,19 @@ impl World {
             })
             .collect();
         self.cluster_id = cluster_id;
-        let Snapshot {
-            point,
-            index,
-            rules,
-        } = snapshot;
+        let Snapshot { point, index, rules } = snapshot;
         self.effects.push(Effect::Restore(point));
         let start = Point {
             history: self.database.start.history + 1,
             revision: point.revision + request.revision_bump - index.cast_signed(),
             ..point
         };
-        self.database = Database {
-            start,
-            rules,
-            ..Database::default()
-        };
+        self.database = Database { start, rules, ..Database::default() };
         self.acknowledged = index;
         self.leader = None;
-        // The data has the version of the etcdutl that restored it, which may be older than the configured one.
-        let version = request
-            .binary
-            .split('/')
-            .find_map(|part| semver::Version::parse(part).ok());
+        // The data has the version of the etcdutl that restored it, which may be older than the
+        // configured one.
+        let version = request.binary.split('/').find_map(|part| semver::Version::parse(part).ok());
         self.cluster_minor = version.expect("a version in the path").minor;
         self.downgrade_target = None;
         self.mark_restored();
@@ -247,9 +219,7 @@ impl World {
     pub(crate) fn check_single_cluster(&self) -> CallResult {
         for replaced in &self.replaced_clusters {
             let runs = |key: &&NodeKey| {
-                let data = self.hosts[*key]
-                    .data
-                    .filter(|_| self.process(key).is_some());
+                let data = self.hosts[*key].data.filter(|_| self.process(key).is_some());
                 data.is_some_and(|data| {
                     data.cluster_id == replaced.cluster_id
                         && replaced.voters.contains(&data.member_id)

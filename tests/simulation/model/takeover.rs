@@ -1,4 +1,5 @@
-//! A cluster that another tool runs, and the helper calls that take it over (`src/node/takeover.rs`).
+//! A cluster that another tool runs, and the helper calls that take it over
+//! (`src/node/takeover.rs`).
 
 use formats::{name::NodeKey, role::Role};
 use node::proto::{CertificateFact, EtcdProcess, TakeOverRequest, failure::Kind};
@@ -25,7 +26,8 @@ fn certificate_path(role: Role) -> String {
 }
 
 impl World {
-    /// Creates the cluster as the previous tool would, and runs it until it has acknowledged a write.
+    /// Creates the cluster as the previous tool would, and runs it until it has acknowledged a
+    /// write.
     pub(crate) fn create_unmanaged_cluster(&mut self) {
         for key in self.keys() {
             self.install_unmanaged_member(&key);
@@ -51,10 +53,10 @@ impl World {
             )
         };
         let configuration = format!(
-            "name: previous-{key}\ndata-dir: {DATA}\nheartbeat-interval: 250\n\
-             listen-peer-urls: {peer}\ninitial-advertise-peer-urls: {peer}\n\
-             listen-client-urls: {client}\nadvertise-client-urls: {client}\n\
-             initial-cluster: {}\ninitial-cluster-state: new\n{}{}",
+            "name: previous-{key}\ndata-dir: {DATA}\nheartbeat-interval: 250\nlisten-peer-urls: \
+             {peer}\ninitial-advertise-peer-urls: {peer}\nlisten-client-urls: \
+             {client}\nadvertise-client-urls: {client}\ninitial-cluster: \
+             {}\ninitial-cluster-state: new\n{}{}",
             members.collect::<Vec<_>>().join(","),
             tls("client", Role::Server),
             tls("peer", Role::Peer),
@@ -80,11 +82,7 @@ impl World {
         host.jobs.insert(JOB.to_owned());
         USER.clone_into(&mut host.data_user);
         UNIT.clone_into(&mut host.member_unit);
-        *self.unit(key) = Unit {
-            is_enabled: true,
-            is_up: true,
-            ..Unit::default()
-        };
+        *self.unit(key) = Unit { is_enabled: true, is_up: true, ..Unit::default() };
         self.renew_unmanaged_certificates(key);
     }
 
@@ -129,10 +127,7 @@ impl World {
                 return failed(Kind::NotFound, format!("there is no user {}", copy.user));
             }
             let path = certificate(&copy.to);
-            let before = host
-                .certificates
-                .get(&path)
-                .map(|before| before.fact.clone());
+            let before = host.certificates.get(&path).map(|before| before.fact.clone());
             let mut fact = before.clone().unwrap_or_default();
             if path == copy.to {
                 fact = CertificateFact {
@@ -155,10 +150,7 @@ impl World {
         let has_data =
             host.data.is_some() && [&request.from, &request.to].contains(&&host.data_paths[0]);
         if !has_data && (request.stops || !request.from.is_empty()) {
-            return failed(
-                Kind::NotFound,
-                format!("{} holds no data of a member", request.from),
-            );
+            return failed(Kind::NotFound, format!("{} holds no data of a member", request.from));
         }
         self.check_ownership()?;
         Ok(is_changed)
@@ -166,9 +158,7 @@ impl World {
 
     pub(crate) fn stop_unmanaged_unit(&mut self, key: &NodeKey, unit: &str) -> CallResult {
         if self.desired.takeover == Takeover::Adopt {
-            return violation(format!(
-                "{key} is stopped, although the cluster is only adopted"
-            ));
+            return violation(format!("{key} is stopped, although the cluster is only adopted"));
         }
         if self.hosts[key].member_unit == unit {
             if self.process(key).is_some() {
@@ -276,14 +266,12 @@ impl World {
         "take_over is removed"
     }
 
-    /// Checks which unit runs a member after a successful apply, and that exactly the listed jobs were retired.
+    /// Checks which unit runs a member after a successful apply, and that exactly the listed jobs
+    /// were retired.
     pub(crate) fn check_takeover(&self, key: &NodeKey) -> Result<(), String> {
         let (host, takeover) = (&self.hosts[key], self.desired.takeover);
         if self.is_unmanaged(key) != (takeover == Takeover::Adopt) {
-            return Err(format!(
-                "{} runs {key} in the stage {takeover:?}",
-                host.member_unit
-            ));
+            return Err(format!("{} runs {key} in the stage {takeover:?}", host.member_unit));
         }
         let is_listed = self.desired.retire.contains(&format!("{key}: {JOB}"));
         if takeover != Takeover::Off && host.jobs.contains(JOB) == is_listed {

@@ -108,7 +108,8 @@ pub(crate) struct Process {
     pub(crate) user: String,
     /// When it notified systemd that it is ready; 0 until then.
     pub(crate) since_ms: i64,
-    /// Its peers were connected when its peer URL changed in the member list, and they keep those connections.
+    /// Its peers were connected when its peer URL changed in the member list, and they keep those
+    /// connections.
     pub(crate) keeps_connections: bool,
     /// It was started with `HTTPS_PROXY`.
     pub(crate) uses_proxy: bool,
@@ -145,10 +146,7 @@ pub(crate) struct Lock {
 }
 
 #[derive(Clone, Debug)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "they are independent facts about a host"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about a host")]
 pub(crate) struct Host {
     /// The host accepts SSH connections.
     pub(crate) is_reachable: bool,
@@ -173,7 +171,8 @@ pub(crate) struct Host {
     pub(crate) data_user: String,
     pub(crate) data: Option<Data>,
     pub(crate) units: BTreeMap<String, Unit>,
-    /// The unit that runs the member: the provider's, or the previous tool's until the member is taken over.
+    /// The unit that runs the member: the provider's, or the previous tool's until the member is
+    /// taken over.
     pub(crate) member_unit: String,
     /// The previous tool's scheduled jobs.
     pub(crate) jobs: BTreeSet<String>,
@@ -234,7 +233,8 @@ impl Host {
         self.is_reachable && self.is_powered
     }
 
-    /// Closes the connections of a host that no longer answers, and accepts new ones if it answers again.
+    /// Closes the connections of a host that no longer answers, and accepts new ones if it answers
+    /// again.
     pub(crate) fn update_connections(&mut self) {
         let answers = self.answers();
         if !answers || !*self.online.borrow() {
@@ -294,7 +294,8 @@ pub(crate) struct World {
     pub(crate) transfer_ends_ms: i64,
     /// The voter that the provider stopped or restarted, until it serves again or a fault hits it.
     pub(crate) disrupted: Option<NodeKey>,
-    /// Whether a plan of the current CA rotation has found fewer than a quorum with usable certificates.
+    /// Whether a plan of the current CA rotation has found fewer than a quorum with usable
+    /// certificates.
     pub(crate) lacked_certificates: bool,
     /// Whether the current plan restarts all members at once, and has that reason for it.
     pub(crate) is_outage_announced: bool,
@@ -367,15 +368,9 @@ impl World {
     pub(crate) fn new(setup: Setup, random: Random) -> Self {
         let desired = Config::new(&setup);
         let is_unmanaged = setup.unmanaged;
-        let hosts = desired
-            .nodes
-            .keys()
-            .map(|key| (key.clone(), Host::empty(key)));
+        let hosts = desired.nodes.keys().map(|key| (key.clone(), Host::empty(key)));
         let mut world = Self {
-            scenario: Scenario {
-                setup,
-                events: Vec::new(),
-            },
+            scenario: Scenario { setup, events: Vec::new() },
             choices: Vec::new(),
             replayed_choices: VecDeque::new(),
             random,
@@ -443,7 +438,8 @@ impl World {
         self.now_ms + i64::try_from((instant - self.advanced_at).as_millis()).unwrap_or_default()
     }
 
-    /// Simulates the time since the last call: members start, elect a leader and replicate, and clients write.
+    /// Simulates the time since the last call: members start, elect a leader and replicate, and
+    /// clients write.
     pub(crate) fn advance(&mut self) -> CallResult {
         /// The cluster is stable after this many ticks.
         const MAX_TICKS: u64 = 5;
@@ -486,7 +482,8 @@ impl World {
         unit.process.as_ref().filter(|_| host.is_powered)
     }
 
-    /// The peer URL of a node: from the member list if it is listed, otherwise from the configuration.
+    /// The peer URL of a node: from the member list if it is listed, otherwise from the
+    /// configuration.
     pub(crate) fn peer_url(&self, key: &NodeKey) -> String {
         let node = &self.nodes[key];
         let is_there = |member: &&Member| {
@@ -495,24 +492,17 @@ impl World {
                 .any(|address| names::resolve(&member.peer_url).contains(&format!("//{address}:")))
         };
         let listed = self.member_list.iter().find(is_there);
-        listed.map_or_else(
-            || self.desired.peer_url(node),
-            |member| member.peer_url.clone(),
-        )
+        listed.map_or_else(|| self.desired.peer_url(node), |member| member.peer_url.clone())
     }
 
     pub(crate) fn record(&mut self, action: Action) {
         let random_state = Some(self.random.state());
-        self.scenario.events.push(Event {
-            action,
-            random_state,
-        });
+        self.scenario.events.push(Event { action, random_state });
     }
 
     pub(crate) fn log(&mut self, text: impl Into<String>) {
         let text = text.into();
-        self.log
-            .push(format!("{} {text}", self.now_ms % 100_000_000));
+        self.log.push(format!("{} {text}", self.now_ms % 100_000_000));
     }
 
     /// Logs a violation, and keeps the first one.

@@ -1,4 +1,5 @@
-//! The user's configuration. The cluster's nodes, version and ports are in the model, which checks the members against them.
+//! The user's configuration. The cluster's nodes, version and ports are in the model, which checks
+//! the members against them.
 
 use std::collections::BTreeSet;
 
@@ -31,10 +32,7 @@ pub(crate) fn key(text: &str) -> NodeKey {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "they are independent arguments"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent arguments")]
 pub(crate) struct Blueprint {
     pub(crate) features: BTreeSet<Feature>,
     pub(crate) is_standby_active: bool,
@@ -116,10 +114,7 @@ impl Blueprint {
                 }),
             ),
         ];
-        resources.extend(
-            self.has(Feature::Rbac)
-                .then(|| (RBAC.to_owned(), self.rbac())),
-        );
+        resources.extend(self.has(Feature::Rbac).then(|| (RBAC.to_owned(), self.rbac())));
         if self.has(Feature::Client) {
             let directory = format!("/etc/app{}", self.certificate);
             resources.push((
@@ -193,7 +188,11 @@ impl Blueprint {
             let version = self.rules.to_string();
             (
                 name.to_owned(),
-                json!({ "roles": roles, "password": format!("the password number {version}"), "password_version": version }),
+                json!({
+                    "roles": roles,
+                    "password": format!("the password number {version}"),
+                    "password_version": version
+                }),
             )
         };
         json!({

@@ -21,7 +21,8 @@ const MAX_PLANS: usize = 8;
 /// Part of the error for a `latest` that is ambiguous.
 const CHOOSE_BACKUP: &str = "set from to the backup that you want";
 
-/// Part of the only refusal of an edit that the generator provokes: a password-only cluster cannot be replaced.
+/// Part of the only refusal of an edit that the generator provokes: a password-only cluster cannot
+/// be replaced.
 const NEW_WITHOUT_USERS: &str = "a new cluster has no users";
 
 #[derive(Debug, PartialEq, Eq)]
@@ -42,8 +43,7 @@ impl World {
 
     fn has_blocked_member(&self) -> bool {
         self.hosts.keys().any(|key| {
-            self.process(key)
-                .is_some_and(|process| self.is_blocked(key, process.peer_url()))
+            self.process(key).is_some_and(|process| self.is_blocked(key, process.peer_url()))
         })
     }
 
@@ -58,7 +58,8 @@ impl World {
         }
     }
 
-    /// Whether a firewall blocks a configured port. The same apply could open it, so a plan need not refuse.
+    /// Whether a firewall blocks a configured port. The same apply could open it, so a plan need
+    /// not refuse.
     fn blocks_configured_port(&self) -> bool {
         let desired = &self.desired;
         desired.nodes.iter().any(|(key, node)| {
@@ -70,9 +71,7 @@ impl World {
 
 impl Run {
     pub(super) async fn plan(&self) -> Result<Plan, ApplyError> {
-        self.cli
-            .plan(&self.configuration(), &self.user.state, &self.user.replaced)
-            .await
+        self.cli.plan(&self.configuration(), &self.user.state, &self.user.replaced).await
     }
 
     /// Applies a plan of any workspace.
@@ -90,11 +89,8 @@ impl Run {
             for address in &plan.destroyed {
                 world.log(format!("plan: destroy {address}"));
             }
-            world.destroying = plan
-                .destroyed
-                .iter()
-                .map(|address| kind(address).to_owned())
-                .collect();
+            world.destroying =
+                plan.destroyed.iter().map(|address| kind(address).to_owned()).collect();
             world.planned = Some(world.desired.clone());
             world.effects.clear();
         }
@@ -137,9 +133,7 @@ impl Run {
         let mut state = mem::take(&mut self.user.state);
         let outcome = self.execute(&plan, &mut state, kill_after).await;
         let id = |state: &State, address: &str| {
-            state
-                .get(address)
-                .map(|object| object.values.get("id").clone())
+            state.get(address).map(|object| object.values.get("id").clone())
         };
         self.user.replaced.retain(|address| {
             outcome != Outcome::Applied && id(&state, address) == id(&plan.refreshed, address)
@@ -160,7 +154,8 @@ impl Run {
                 Check::Safety.finding(format!("the apply has left a healthy member down: {text}"))
             );
         }
-        // No refresh sees a host at its new address. Both plans observe it, so Core rejects a saved one after a change there.
+        // No refresh sees a host at its new address. Both plans observe it, so Core rejects a saved
+        // one after a change there.
         let may_differ = is_saved && self.user.has_fault_after_readdress;
         if let Outcome::Failed(text) = &outcome
             && (!may_fail || (text.contains(INCONSISTENT) && !may_differ))
@@ -202,8 +197,8 @@ impl Run {
     }
 
     pub(super) async fn converge(&mut self) -> Result<(), Finding> {
-        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that clears it. A recovery from
-        // quorum loss that is resumed keeps its steps.
+        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that
+        // clears it. A recovery from quorum loss that is resumed keeps its steps.
         let has_alarm = self.world().database.has_space_alarm;
         let restore = self.world().desired.restore.clone();
         let is_forced = restore.is_some_and(|restore| restore.is_from_member());
@@ -233,10 +228,7 @@ impl Run {
         }
         // The guide says to remove the block after the restore.
         if self.world().desired.restore.take().is_some() {
-            (
-                self.user.blueprint.to_revision,
-                self.user.blueprint.gone_nodes,
-            ) = (None, None);
+            (self.user.blueprint.to_revision, self.user.blueprint.gone_nodes) = (None, None);
             self.complete().await?;
         }
         let mut world = self.world();
@@ -248,10 +240,8 @@ impl Run {
     /// Reverts an edit of the configuration that the plan does not accept.
     fn revert(&mut self) -> bool {
         let (mut world, user) = self.parts();
-        let Some(last) = user
-            .history
-            .last()
-            .filter(|_| user.can_revert && user.restore_target.is_none())
+        let Some(last) =
+            user.history.last().filter(|_| user.can_revert && user.restore_target.is_none())
         else {
             return false;
         };
@@ -265,10 +255,8 @@ impl Run {
 
     /// Does what an error suggests. Returns false if it suggests nothing that could help.
     async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
-        let (configuration, address) = (
-            self.configuration(),
-            error.split(':').next().unwrap_or_default(),
-        );
+        let (configuration, address) =
+            (self.configuration(), error.split(':').next().unwrap_or_default());
         if error.contains("Import it")
             && configuration.contains_key(address)
             && !self.user.state.contains_key(address)
@@ -289,10 +277,8 @@ impl Run {
                 )
             };
             self.world().log(format!("import {address} {id}"));
-            let imported = self
-                .cli
-                .import(&configuration, &mut self.user.state, address, &id)
-                .await;
+            let imported =
+                self.cli.import(&configuration, &mut self.user.state, address, &id).await;
             return imported
                 .map(|()| true)
                 .map_err(|why| Check::Convergence.finding(format!("the import failed: {why:?}")));
@@ -312,10 +298,7 @@ impl Run {
                 .map(|word| word.trim_end_matches('.'))
                 .filter(|word| word.contains(".db.age"));
             let restore = world.desired.restore.as_mut().expect("a restore");
-            paths
-                .max()
-                .unwrap_or_default()
-                .clone_into(&mut restore.from);
+            paths.max().unwrap_or_default().clone_into(&mut restore.from);
         } else if let Some(version) = VERSIONS.iter().find(|version| {
             error.contains(&format!("Set version to a 3.{} release", version.minor))
         }) {

@@ -36,21 +36,15 @@ impl Run {
     pub(super) async fn inject(&mut self, event: Event) -> Result<bool, Finding> {
         match event {
             Event::KillApply => {
-                let moment = self
-                    .world()
-                    .choose(&["last", "5", "10", "20", "30", "45", "60", "90", "120"]);
-                let (before, is_replaced) = (
-                    self.user.state.get(CLUSTER).cloned(),
-                    !self.user.replaced.is_empty(),
-                );
-                self.apply(moment.parse().ok().map(Duration::from_secs))
-                    .await?;
+                let moment =
+                    self.world().choose(&["last", "5", "10", "20", "30", "45", "60", "90", "120"]);
+                let (before, is_replaced) =
+                    (self.user.state.get(CLUSTER).cloned(), !self.user.replaced.is_empty());
+                self.apply(moment.parse().ok().map(Duration::from_secs)).await?;
                 // The hosts have recorded the end of the cluster's change, and Core has not.
                 if moment == "last" && !is_replaced {
                     self.user.state.remove(CLUSTER);
-                    self.user
-                        .state
-                        .extend(before.map(|object| (CLUSTER.to_owned(), object)));
+                    self.user.state.extend(before.map(|object| (CLUSTER.to_owned(), object)));
                 }
             }
             Event::SavePlan => {
@@ -84,22 +78,12 @@ fn members(world: &World) -> Vec<NodeKey> {
 
 /// The hosts of all resources.
 pub(super) fn hosts(world: &World, user: &User) -> Vec<NodeKey> {
-    let client = user
-        .blueprint
-        .has(Feature::Client)
-        .then(|| key(CLIENT_HOST));
-    members(world)
-        .into_iter()
-        .chain([key(CA_HOST)])
-        .chain(client)
-        .collect()
+    let client = user.blueprint.has(Feature::Client).then(|| key(CLIENT_HOST));
+    members(world).into_iter().chain([key(CA_HOST)]).chain(client).collect()
 }
 
 fn host_fault(world: &mut World, user: &User) {
-    let (fault, key) = (
-        world.choose(&HOST_FAULTS),
-        world.choose(&hosts(world, user)),
-    );
+    let (fault, key) = (world.choose(&HOST_FAULTS), world.choose(&hosts(world, user)));
     world.cause(fault, &key);
 }
 
@@ -127,15 +111,10 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
     match event {
         Event::HostFault => host_fault(world, user),
         Event::Firewall => {
-            let open_ports = [
-                &world.desired.ports()[..],
-                &[names::CA_PORT.parse().expect("a port")],
-            ]
-            .concat();
-            let firewall = Firewall {
-                open_ports,
-                rejects: world.choose(&["drop", "reject"]) == "reject",
-            };
+            let open_ports =
+                [&world.desired.ports()[..], &[names::CA_PORT.parse().expect("a port")]].concat();
+            let firewall =
+                Firewall { open_ports, rejects: world.choose(&["drop", "reject"]) == "reject" };
             for key in members(world) {
                 world.host(&key).firewall = Some(firewall.clone());
             }
@@ -273,10 +252,7 @@ fn restore(world: &mut World, user: &mut User) -> Option<()> {
     windows.sort_unstable();
     if !windows.is_empty() && world.choose(&["latest", "revision"]) == "revision" {
         let (first, last) = windows[world.choose(&(0..windows.len()).collect::<Vec<_>>())];
-        target = Point {
-            revision: i64::midpoint(first.revision + 1, last.revision),
-            ..first
-        };
+        target = Point { revision: i64::midpoint(first.revision + 1, last.revision), ..first };
         user.blueprint.to_revision = Some(target.revision);
     }
     user.restore_target = Some(target);
@@ -292,14 +268,10 @@ fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
     }
     world.member_list.clear();
     world.recovery = Recovery::Requested;
-    world.desired.restore = Some(Restore {
-        from: "latest".to_owned(),
-        trigger: None,
-    });
+    world.desired.restore = Some(Restore { from: "latest".to_owned(), trigger: None });
     user.blueprint.gone_nodes = Some(members(world));
     if world.choose(&["forgotten", "in-state"]) == "forgotten" {
-        user.state
-            .retain(|address, _| address == CA || *address == user.blueprint.client());
+        user.state.retain(|address, _| address == CA || *address == user.blueprint.client());
     }
     Some(())
 }

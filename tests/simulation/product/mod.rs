@@ -18,9 +18,7 @@ use crate::{env_number, in_parallel, scenarios};
 const DEFAULT_SEEDS: [u64; 4] = [7, 10, 17, 24];
 
 fn play_seeds(seeds: impl IntoIterator<Item = u64>) -> Vec<Report> {
-    in_parallel(&Vec::from_iter(seeds), |seed| {
-        play(&Script::generate(*seed))
-    })
+    in_parallel(&Vec::from_iter(seeds), |seed| play(&Script::generate(*seed)))
 }
 
 fn expect_no_failure(reports: &[Report]) {
@@ -29,15 +27,14 @@ fn expect_no_failure(reports: &[Report]) {
     assert!(failures.is_empty(), "\n{}", failures.join("\n\n"));
 }
 
-/// Writes how many runs have reached each pair to `target/tmp/simulation-coverage.tsv`, and fails if none has reached one.
+/// Writes how many runs have reached each pair to `target/tmp/simulation-coverage.tsv`, and fails
+/// if none has reached one.
 fn expect_every_pair(reports: &[Report]) {
     let (mut table, mut missed) = ("feature\tevent\truns\n".to_owned(), BTreeSet::new());
     for &feature in Feature::ALL {
         for &event in Event::ALL {
-            let runs = reports
-                .iter()
-                .filter(|report| report.reached.contains(&(feature, event)))
-                .count();
+            let runs =
+                reports.iter().filter(|report| report.reached.contains(&(feature, event))).count();
             writeln!(table, "{feature}\t{event}\t{runs}").expect("a string");
             missed.extend((runs == 0).then_some((feature, event)));
         }
@@ -72,9 +69,7 @@ fn a_script_is_read_as_it_was_written() {
 #[test]
 fn recorded_scripts_pass() {
     in_parallel(&scenarios("product/regressions"), |(name, text)| {
-        let reports = [play(
-            &text.parse().unwrap_or_else(|why| panic!("{name}: {why}")),
-        )];
+        let reports = [play(&text.parse().unwrap_or_else(|why| panic!("{name}: {why}")))];
         expect_no_failure(&reports);
         assert_eq!(reports[0].incomplete_rounds, 0, "{name}");
     });

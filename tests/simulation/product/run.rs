@@ -87,7 +87,8 @@ pub(crate) struct Report {
     pub(crate) failures: Vec<Failure>,
     /// The number of rounds that were undone, or in which an event could not occur.
     pub(crate) incomplete_rounds: usize,
-    /// The events that had an effect, with each feature. Rounds that the user reverted do not count.
+    /// The events that had an effect, with each feature. Rounds that the user reverted do not
+    /// count.
     pub(crate) reached: BTreeSet<(Feature, Event)>,
 }
 
@@ -102,31 +103,15 @@ pub(crate) fn play(script: &Script) -> Report {
                 is_unprotected: !script.features.contains(&Feature::Protection),
                 ..Blueprint::default()
             };
-            let user = User {
-                blueprint,
-                ..User::default()
-            };
-            let mut run = Run {
-                cli: Cli::new(&shared),
-                shared,
-                user,
-                findings: Vec::new(),
-            };
+            let user = User { blueprint, ..User::default() };
+            let mut run = Run { cli: Cli::new(&shared), shared, user, findings: Vec::new() };
             for host in [CA_HOST, CLIENT_HOST] {
                 run.world().assign_new_host(&key(host));
             }
-            let (mut report, mut played) = (
-                Report::default(),
-                Script {
-                    rounds: Vec::new(),
-                    ..script.clone()
-                },
-            );
+            let (mut report, mut played) =
+                (Report::default(), Script { rounds: Vec::new(), ..script.clone() });
             for round in &script.rounds {
-                let creation = Round {
-                    events: Vec::new(),
-                    seed: 0,
-                };
+                let creation = Round { events: Vec::new(), seed: 0 };
                 run.try_round(round, &mut played, &mut report).await;
                 if played.rounds.is_empty() && script.rounds.len() > 1 {
                     run.try_round(&creation, &mut played, &mut report).await;
@@ -156,16 +141,11 @@ impl Run {
 
     async fn try_round(&mut self, round: &Round, played: &mut Script, report: &mut Report) {
         let (world, user) = (self.world().clone(), self.user.clone());
-        let mut record = Round {
-            events: Vec::new(),
-            seed: round.seed,
-        };
+        let mut record = Round { events: Vec::new(), seed: round.seed };
         let fatal = Box::pin(self.round(round, &mut record)).await.err();
         if !self.user.has_reverted {
             for (event, _) in &record.events {
-                report
-                    .reached
-                    .extend(played.features.iter().map(|feature| (*feature, *event)));
+                report.reached.extend(played.features.iter().map(|feature| (*feature, *event)));
             }
         }
         report.incomplete_rounds +=
@@ -204,9 +184,7 @@ impl Run {
                 // The record omits it, and must replay in the same way.
                 self.world().random = random;
             } else {
-                record
-                    .events
-                    .push((*event, mem::take(&mut self.world().choices)));
+                record.events.push((*event, mem::take(&mut self.world().choices)));
             }
             result?;
         }
@@ -216,12 +194,7 @@ impl Run {
         Box::pin(self.converge()).await?;
         let (configuration, cluster) = (self.configuration(), self.world().desired.clone());
         let (blueprint, state) = (self.user.blueprint.clone(), self.user.state.clone());
-        self.user.history.push(Checkout {
-            blueprint,
-            cluster,
-            configuration,
-            state,
-        });
+        self.user.history.push(Checkout { blueprint, cluster, configuration, state });
         self.world().stop_ms = 0;
         self.settle().await
     }

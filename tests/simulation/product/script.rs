@@ -1,15 +1,17 @@
 //! The features and events of a run, their text format, and their generator.
 //!
-//! A script has a `product` line and then one round per line. A round lists events with their choices, separated by
-//! semicolons, and may end with `@<hex>`, the seed of everything else in it. After the events, the user applies until the plan
-//! is empty. The first round also creates all resources.
+//! A script has a `product` line and then one round per line. A round lists events with their
+//! choices, separated by semicolons, and may end with `@<hex>`, the seed of everything else in it.
+//! After the events, the user applies until the plan is empty. The first round also creates all
+//! resources.
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use tests::random::Random;
 
 named_enum! {
-    /// An optional part of the configuration. The CA, the cluster and a backup schedule are always there.
+    /// An optional part of the configuration. The CA, the cluster and a backup schedule are always
+    /// there.
     Feature:
     /// Members advertise DNS names.
     Names = "names",
@@ -94,29 +96,21 @@ struct Deck {
 
 impl Deck {
     fn of(first: Event, last: Event) -> Self {
-        let all = Event::ALL
-            .iter()
-            .copied()
-            .filter(|event| (first..=last).contains(event));
-        Self {
-            all: all.collect(),
-            left: Vec::new(),
-        }
+        let all = Event::ALL.iter().copied().filter(|event| (first..=last).contains(event));
+        Self { all: all.collect(), left: Vec::new() }
     }
 
     fn deal(&mut self, random: &mut Random) -> Occurrence {
         if self.left.is_empty() {
             self.left.clone_from(&self.all);
         }
-        (
-            self.left.swap_remove(random.below(self.left.len())),
-            Vec::new(),
-        )
+        (self.left.swap_remove(random.below(self.left.len())), Vec::new())
     }
 }
 
 impl Script {
-    /// Each change occurs once. Half of them follow a condition, and half are applied in an unusual way.
+    /// Each change occurs once. Half of them follow a condition, and half are applied in an unusual
+    /// way.
     pub(crate) fn generate(seed: u64) -> Self {
         let random = &mut Random::new(seed);
         let features = Feature::ALL
@@ -127,18 +121,12 @@ impl Script {
         let mut conditions = Deck::of(Event::HostFault, Event::FillDatabase);
         let mut changes = Deck::of(Event::ChangeOptions, Event::LoseContact);
         let mut applies = Deck::of(Event::KillApply, Event::EmptyState);
-        let mut rounds = vec![Round {
-            events: vec![applies.deal(random)],
-            seed,
-        }];
+        let mut rounds = vec![Round { events: vec![applies.deal(random)], seed }];
         for _ in 0..changes.all.len() {
             let mut events = Vec::from_iter(random.once_in(2).then(|| conditions.deal(random)));
             events.push(changes.deal(random));
             events.extend(random.once_in(2).then(|| applies.deal(random)));
-            rounds.push(Round {
-                events,
-                seed: random.below(1 << 24) as u64,
-            });
+            rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
         }
         Self {
             version: random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned(),
@@ -152,9 +140,7 @@ impl Script {
 impl fmt::Display for Round {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |(event, choices): &Occurrence| {
-            format!("{event} {}", choices.join(" "))
-                .trim_end()
-                .to_owned()
+            format!("{event} {}", choices.join(" ")).trim_end().to_owned()
         };
         let events: Vec<String> = self.events.iter().map(text).collect();
         out.write_str(format!("{} @{:x}", events.join("; "), self.seed).trim_start())
@@ -164,12 +150,8 @@ impl fmt::Display for Round {
 impl fmt::Display for Script {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "product {} {}", self.version, self.latency_seed)?;
-        self.features
-            .iter()
-            .try_for_each(|feature| write!(out, " {feature}"))?;
-        self.rounds
-            .iter()
-            .try_for_each(|round| write!(out, "\n{round}"))
+        self.features.iter().try_for_each(|feature| write!(out, " {feature}"))?;
+        self.rounds.iter().try_for_each(|round| write!(out, "\n{round}"))
     }
 }
 
@@ -177,16 +159,12 @@ impl FromStr for Script {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut lines = text
-            .lines()
-            .filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let invalid = |line: &str| format!("invalid line in the script: {line:?}");
         let first = lines.next().unwrap_or_default();
         let mut script = parse_head(first).ok_or_else(|| invalid(first))?;
         for line in lines {
-            script
-                .rounds
-                .push(parse_round(line).ok_or_else(|| invalid(line))?);
+            script.rounds.push(parse_round(line).ok_or_else(|| invalid(line))?);
         }
         Ok(script)
     }
@@ -206,17 +184,10 @@ fn parse_round(line: &str) -> Option<Round> {
     let (events, seed) = line.split_once('@').unwrap_or((line, "0"));
     let event = |text: &str| {
         let mut words = text.split_whitespace();
-        Some((
-            Event::named(words.next()?)?,
-            words.map(str::to_owned).collect(),
-        ))
+        Some((Event::named(words.next()?)?, words.map(str::to_owned).collect()))
     };
     Some(Round {
-        events: events
-            .trim()
-            .split_terminator(';')
-            .map(event)
-            .collect::<Option<_>>()?,
+        events: events.trim().split_terminator(';').map(event).collect::<Option<_>>()?,
         seed: u64::from_str_radix(seed, 16).ok()?,
     })
 }

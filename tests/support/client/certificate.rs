@@ -29,28 +29,18 @@ impl ClientCertificate {
         let mut params = CertificateParams::new(vec!["localhost".to_owned()])?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name = DistinguishedName::new();
-        params
-            .distinguished_name
-            .push(DnType::CommonName, "localhost");
-        params
-            .distinguished_name
-            .push(DnType::OrganizationName, "HashiCorp");
+        params.distinguished_name.push(DnType::CommonName, "localhost");
+        params.distinguished_name.push(DnType::OrganizationName, "HashiCorp");
         params.key_usages = vec![
             KeyUsagePurpose::DigitalSignature,
             KeyUsagePurpose::KeyEncipherment,
             KeyUsagePurpose::KeyAgreement,
             KeyUsagePurpose::KeyCertSign,
         ];
-        params.extended_key_usages = vec![
-            ExtendedKeyUsagePurpose::ClientAuth,
-            ExtendedKeyUsagePurpose::ServerAuth,
-        ];
+        params.extended_key_usages =
+            vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];
         let certificate = params.self_signed(&key)?;
-        Ok(Self {
-            pem: certificate.pem(),
-            der: certificate.der().clone(),
-            key,
-        })
+        Ok(Self { pem: certificate.pem(), der: certificate.der().clone(), key })
     }
 
     /// The certificate as Core passes it in the environment.
@@ -58,7 +48,8 @@ impl ClientCertificate {
         &self.pem
     }
 
-    /// TLS that trusts exactly the provider's certificate, as Go's verifier does, and presents `client`.
+    /// TLS that trusts exactly the provider's certificate, as Go's verifier does, and presents
+    /// `client`.
     pub fn tls(
         server: &CertificateDer<'static>,
         client: Option<&Self>,

@@ -13,10 +13,7 @@ pub async fn every_call(
 ) -> Result<Vec<(&'static str, Vec<String>)>, Failure> {
     let mut calls = plugin.calls()?;
     let type_name = name.to_owned();
-    let config = Some(DynamicValue {
-        msgpack: vec![0xc1, 0xff],
-        json: Vec::new(),
-    });
+    let config = Some(DynamicValue { msgpack: vec![0xc1, 0xff], json: Vec::new() });
     let mut printed = Vec::new();
     macro_rules! ask {
         ($call:ident { $($field:ident $(: $value:expr)?),* $(; $rest:expr)? }) => {{
@@ -40,10 +37,7 @@ pub async fn every_call(
     ask!(move_resource_state { target_type_name: type_name; Default::default() });
     ask!(validate_data_source_config { type_name, config });
     ask!(read_data_source { type_name, config; Default::default() });
-    ask!(generate_resource_config {
-        type_name,
-        state: config
-    });
+    ask!(generate_resource_config { type_name, state: config });
     ask!(validate_ephemeral_resource_config { type_name, config });
     ask!(open_ephemeral_resource { type_name, config; Default::default() });
     ask!(renew_ephemeral_resource { type_name; Default::default() });
@@ -52,32 +46,15 @@ pub async fn every_call(
     ask!(validate_action_config { type_name, config });
     ask!(plan_action { action_type: type_name, config; Default::default() });
 
-    let request = wire::list_resource::Request {
-        type_name: type_name.clone(),
-        ..Default::default()
-    };
-    let events: Vec<_> = calls
-        .list_resource(request)
-        .await?
-        .into_inner()
-        .collect()
-        .await;
+    let request =
+        wire::list_resource::Request { type_name: type_name.clone(), ..Default::default() };
+    let events: Vec<_> = calls.list_resource(request).await?.into_inner().collect().await;
     let diagnostics = events.into_iter().map(|event| Ok(event?.diagnostic));
-    let diagnostics = diagnostics
-        .collect::<Result<Vec<_>, tonic::Status>>()?
-        .concat();
+    let diagnostics = diagnostics.collect::<Result<Vec<_>, tonic::Status>>()?.concat();
     printed.push(("list_resource", errors(&diagnostics)));
 
-    let request = wire::invoke_action::Request {
-        action_type: type_name,
-        ..Default::default()
-    };
-    let events: Vec<_> = calls
-        .invoke_action(request)
-        .await?
-        .into_inner()
-        .collect()
-        .await;
+    let request = wire::invoke_action::Request { action_type: type_name, ..Default::default() };
+    let events: Vec<_> = calls.invoke_action(request).await?.into_inner().collect().await;
     for event in events {
         if let Some(wire::invoke_action::event::Type::Completed(end)) = event?.r#type {
             printed.push(("invoke_action", errors(&end.diagnostics)));

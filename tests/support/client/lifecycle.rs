@@ -60,11 +60,7 @@ impl Lifecycle {
             type_name: type_name.to_owned(),
             block,
             version: schema.version,
-            stored: Stored {
-                state: Value::Null,
-                private: Vec::new(),
-                identity: None,
-            },
+            stored: Stored { state: Value::Null, private: Vec::new(), identity: None },
         })
     }
 
@@ -151,11 +147,7 @@ impl Lifecycle {
             provider_meta: None,
             planned_identity: planned.response.planned_identity.clone(),
         };
-        Ok(self
-            .calls
-            .apply_resource_change(request)
-            .await?
-            .into_inner())
+        Ok(self.calls.apply_resource_change(request).await?.into_inner())
     }
 
     /// Plans and applies; Core plans again within apply, so this does too.
@@ -177,11 +169,7 @@ impl Lifecycle {
         if !problems.is_empty() || response.legacy_type_system {
             return Err(format!("inconsistent result after apply: {problems:#?}").into());
         }
-        self.stored = Stored {
-            state,
-            private: response.private,
-            identity: response.new_identity,
-        };
+        self.stored = Stored { state, private: response.private, identity: response.new_identity };
         Ok(response.diagnostics)
     }
 
@@ -206,11 +194,7 @@ impl Lifecycle {
         if !state.is_wholly_known() {
             return Err(format!("a read leaves something unknown: {state:?}").into());
         }
-        self.stored = Stored {
-            state,
-            private: response.private,
-            identity: response.new_identity,
-        };
+        self.stored = Stored { state, private: response.private, identity: response.new_identity };
         Ok(response.diagnostics)
     }
 
@@ -238,28 +222,17 @@ impl Lifecycle {
                 flatmap: [].into(),
             }),
         };
-        let response = self
-            .calls
-            .upgrade_resource_state(request)
-            .await?
-            .into_inner();
+        let response = self.calls.upgrade_resource_state(request).await?.into_inner();
         fail_on(&response.diagnostics)?;
         read(response.upgraded_state.as_ref(), &self.ty)
     }
 }
 
 fn capabilities() -> wire::ClientCapabilities {
-    wire::ClientCapabilities {
-        deferral_allowed: false,
-        write_only_attributes_allowed: true,
-    }
+    wire::ClientCapabilities { deferral_allowed: false, write_only_attributes_allowed: true }
 }
 
 fn fail_on(diagnostics: &[wire::Diagnostic]) -> Result<(), Failure> {
     let errors = errors(diagnostics);
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(errors.join("\n").into())
-    }
+    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").into()) }
 }

@@ -1,5 +1,5 @@
-//! What Core proposes, and how it checks plans and results (`objchange/objchange.go`, `plan_valid.go`,
-//! `compatible.go`), for attributes and the block nestings that protocol 5 has.
+//! What Core proposes, and how it checks plans and results (`objchange/objchange.go`,
+//! `plan_valid.go`, `compatible.go`), for attributes and the block nestings that protocol 5 has.
 
 use std::collections::BTreeMap;
 
@@ -125,7 +125,8 @@ pub fn conforms_to_plan(planned: &Value, actual: &Value) -> Vec<String> {
     found
 }
 
-/// The reasons for Core's error "Provider produced inconsistent final plan", which may still have unknown values.
+/// The reasons for Core's error "Provider produced inconsistent final plan", which may still have
+/// unknown values.
 pub fn refines_plan(planned: &Value, replanned: &Value) -> Vec<String> {
     let mut found = Vec::new();
     check_result("", planned, replanned, &mut found);

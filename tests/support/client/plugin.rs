@@ -71,15 +71,7 @@ impl Plugin {
         temporary: TempDir,
         client: Option<ClientCertificate>,
     ) -> Self {
-        Self {
-            child,
-            stdout,
-            log: Log::follow(stderr),
-            first,
-            temporary,
-            client,
-            channel: None,
-        }
+        Self { child, stdout, log: Log::follow(stderr), first, temporary, client, channel: None }
     }
 
     /// The handshake line.
@@ -195,12 +187,7 @@ impl Plugin {
         let left = std::fs::read_dir(self.temporary.path())?
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
             .collect::<io::Result<_>>()?;
-        Ok(Ended {
-            status,
-            stdout,
-            log: self.log.lines(),
-            left,
-        })
+        Ok(Ended { status, stdout, log: self.log.lines(), left })
     }
 }
 
@@ -235,9 +222,7 @@ impl Log {
         let task = tokio::spawn(async move {
             let mut reader = BufReader::new(stderr).lines();
             while let Ok(Some(line)) = reader.next_line().await {
-                kept.lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .push(line);
+                kept.lock().unwrap_or_else(PoisonError::into_inner).push(line);
                 reported.send_modify(|count| *count += 1);
             }
         });
@@ -245,9 +230,6 @@ impl Log {
     }
 
     fn lines(&self) -> Vec<String> {
-        self.lines
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }

@@ -28,10 +28,7 @@ pub fn block_type(block: &Block) -> Result<Type, Failure> {
         };
         members.insert(nested.type_name.clone(), ty);
     }
-    Ok(Type::Object(Object {
-        members,
-        optional: Vec::new(),
-    }))
+    Ok(Type::Object(Object { members, optional: Vec::new() }))
 }
 
 /// The type of an identity.
@@ -41,10 +38,7 @@ pub fn identity_type(schema: &wire::ResourceIdentitySchema) -> Result<Type, Fail
         let ty = Type::from_json(&serde_json::from_slice(&attribute.r#type)?)?;
         members.insert(attribute.name.clone(), ty);
     }
-    Ok(Type::Object(Object {
-        members,
-        optional: Vec::new(),
-    }))
+    Ok(Type::Object(Object { members, optional: Vec::new() }))
 }
 
 fn without_optional(ty: Type) -> Type {
@@ -105,27 +99,15 @@ pub fn problems(schemas: &wire::get_provider_schema::Response) -> Vec<String> {
         check(block, name, false, &mut found);
     };
     one("provider", schemas.provider.as_ref(), &OF_PROVIDERS);
-    for (name, schema) in schemas
-        .resource_schemas
-        .iter()
-        .chain(&schemas.data_source_schemas)
-    {
+    for (name, schema) in schemas.resource_schemas.iter().chain(&schemas.data_source_schemas) {
         one(name, Some(schema), &OF_RESOURCES);
     }
     found
 }
 
 fn names(block: &Block) -> impl Iterator<Item = &str> {
-    let attributes = block
-        .attributes
-        .iter()
-        .map(|attribute| attribute.name.as_str());
-    attributes.chain(
-        block
-            .block_types
-            .iter()
-            .map(|nested| nested.type_name.as_str()),
-    )
+    let attributes = block.attributes.iter().map(|attribute| attribute.name.as_str());
+    attributes.chain(block.block_types.iter().map(|nested| nested.type_name.as_str()))
 }
 
 fn check(block: &Block, place: &str, in_collection: bool, found: &mut Vec<String>) {
@@ -172,9 +154,7 @@ fn check(block: &Block, place: &str, in_collection: bool, found: &mut Vec<String
             NestingMode::Invalid => false,
         };
         if !counts {
-            found.push(format!(
-                "{place} has an invalid nesting mode or item limits"
-            ));
+            found.push(format!("{place} has an invalid nesting mode or item limits"));
         }
         let repeats = !matches!(nested.nesting(), NestingMode::Single | NestingMode::Group);
         match &nested.block {

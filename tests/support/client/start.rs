@@ -18,10 +18,8 @@ use super::Failure;
 use super::{ClientCertificate, DEADLINE, Plugin};
 
 /// The magic cookie that Core sets, by which a plugin detects that it was not started manually.
-pub const COOKIE: (&str, &str) = (
-    "TF_PLUGIN_MAGIC_COOKIE",
-    "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
-);
+pub const COOKIE: (&str, &str) =
+    ("TF_PLUGIN_MAGIC_COOKIE", "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2");
 
 /// Variables of the caller that would change what a provider does.
 const INHERITED: [&str; 6] = [
@@ -76,11 +74,7 @@ impl Start {
         if let Some(client) = &client {
             command.env("PLUGIN_CLIENT_CERT", client.pem());
         }
-        Ok(Self {
-            command,
-            temporary,
-            client,
-        })
+        Ok(Self { command, temporary, client })
     }
 
     /// Its directory for temporary files.
@@ -145,19 +139,10 @@ pub struct Line {
 impl Line {
     /// Parses the line as strictly as go-plugin does.
     pub fn parse(text: &str) -> Result<Self, Failure> {
-        let line = text
-            .strip_suffix('\n')
-            .ok_or_else(|| format!("incomplete line: {text:?}"))?;
+        let line = text.strip_suffix('\n').ok_or_else(|| format!("incomplete line: {text:?}"))?;
         let fields: Vec<_> = line.split('|').collect();
-        let [
-            core,
-            protocol,
-            network,
-            address,
-            kind,
-            certificate,
-            multiplex @ ..,
-        ] = fields.as_slice()
+        let [core, protocol, network, address, kind, certificate, multiplex @ ..] =
+            fields.as_slice()
         else {
             return Err(format!("not six fields: {line}").into());
         };
@@ -166,11 +151,7 @@ impl Line {
         }
         let certificate = match *certificate {
             "" => None,
-            text => Some(
-                base64::engine::general_purpose::STANDARD_NO_PAD
-                    .decode(text)?
-                    .into(),
-            ),
+            text => Some(base64::engine::general_purpose::STANDARD_NO_PAD.decode(text)?.into()),
         };
         Ok(Self {
             text: line.to_owned(),

@@ -7,10 +7,7 @@ use super::Failure;
 
 /// Encodes a value as Core does.
 pub fn write(value: &Value, ty: &Type) -> DynamicValue {
-    DynamicValue {
-        msgpack: msgpack::encode(value, ty),
-        json: Vec::new(),
-    }
+    DynamicValue { msgpack: msgpack::encode(value, ty), json: Vec::new() }
 }
 
 /// Decodes a value as Core does. An absent value is null.
@@ -68,19 +65,15 @@ pub fn configuration<const N: usize>(
 pub fn unknown_everywhere(block: &wire::schema::Block) -> Value {
     use wire::schema::nested_block::NestingMode;
     let attributes = block.attributes.iter().map(|attribute| {
-        let value = if attribute.required || attribute.optional {
-            Value::unknown()
-        } else {
-            Value::Null
-        };
+        let value =
+            if attribute.required || attribute.optional { Value::unknown() } else { Value::Null };
         (attribute.name.clone(), value)
     });
     let blocks = block.block_types.iter().map(|nested| {
         let value = match nested.nesting() {
-            NestingMode::Single | NestingMode::Group => nested
-                .block
-                .as_ref()
-                .map_or(Value::Null, unknown_everywhere),
+            NestingMode::Single | NestingMode::Group => {
+                nested.block.as_ref().map_or(Value::Null, unknown_everywhere)
+            }
             // A dynamic block with an unknown for_each.
             _ => Value::unknown(),
         };

@@ -13,18 +13,14 @@ pub const MARKER: &str = "written-before-the-frozen-backup";
 
 pub const IDENTITY: &str = "identity.txt";
 
-/// Checks a backup that this build took, freezes it if `FREEZE` is set, and checks the backups of all releases.
+/// Checks a backup that this build took, freezes it if `FREEZE` is set, and checks the backups of
+/// all releases.
 ///
 /// `folder` is the cluster's folder, and holds this backup only.
 pub fn keep_and_check_all(folder: &Path, identity: &Path) -> Outcome {
     let identity = fs::read_to_string(identity)?;
     let name = check(folder, &identity)?;
-    keep(
-        "backup",
-        folder,
-        &[name.snapshot(), name.manifest()],
-        &identity,
-    )?;
+    keep("backup", folder, &[name.snapshot(), name.manifest()], &identity)?;
     // `every_release_has_frozen_fixtures` decides which releases must have one.
     let releases = fixtures().join("backup");
     if releases.exists() {
@@ -40,9 +36,7 @@ pub fn keep_and_check_all(folder: &Path, identity: &Path) -> Outcome {
 /// Like [`keep_files`], with the identity that decrypts them.
 pub fn keep(kind: &str, folder: &Path, files: &[String], identity: &str) -> Outcome {
     keep_files(kind, folder, files)?;
-    release().map_or(Ok(()), |release| {
-        write(&format!("{kind}/{release}/{IDENTITY}"), identity)
-    })
+    release().map_or(Ok(()), |release| write(&format!("{kind}/{release}/{IDENTITY}"), identity))
 }
 
 /// Decrypts and decompresses a snapshot or a delta.
@@ -55,7 +49,8 @@ pub fn decrypt(object: Vec<u8>, identity: &str) -> Result<Vec<u8>, Failure> {
     Ok(content)
 }
 
-/// Finds the backup by its name, parses its manifest, and decrypts and verifies it with the code that a restore uses.
+/// Finds the backup by its name, parses its manifest, and decrypts and verifies it with the code
+/// that a restore uses.
 fn check(folder: &Path, identity: &str) -> Result<BackupName, Failure> {
     let name = find(folder, "")?.ok_or("no file has the name of a backup")?;
     let manifest: Manifest = serde_json::from_slice(&fs::read(folder.join(name.manifest()))?)?;
@@ -67,15 +62,9 @@ fn check(folder: &Path, identity: &str) -> Result<BackupName, Failure> {
     let mut checked = Checked::default();
     checked.take(&snapshot);
     let database = checked.finish()?;
-    assert_eq!(
-        (database.size, database.sha256),
-        (manifest.size, manifest.sha256)
-    );
+    assert_eq!((database.size, database.sha256), (manifest.size, manifest.sha256));
     let mut windows = snapshot.windows(MARKER.len());
-    assert!(
-        windows.any(|bytes| bytes == MARKER.as_bytes()),
-        "the snapshot lacks the marker"
-    );
+    assert!(windows.any(|bytes| bytes == MARKER.as_bytes()), "the snapshot lacks the marker");
     Ok(name)
 }
 

@@ -1,4 +1,5 @@
-//! Fixtures of what a release writes, which all later builds must read. See `tests/fixtures/README.md`.
+//! Fixtures of what a release writes, which all later builds must read. See
+//! `tests/fixtures/README.md`.
 
 pub mod backup;
 pub mod state;
@@ -44,14 +45,12 @@ pub fn keep_files(kind: &str, directory: &Path, files: &[String]) -> Outcome {
         fs::remove_dir_all(frozen)?;
     }
     files.iter().try_for_each(|file| {
-        write(
-            &format!("{kind}/{release}/{file}"),
-            fs::read(directory.join(file))?,
-        )
+        write(&format!("{kind}/{release}/{file}"), fs::read(directory.join(file))?)
     })
 }
 
-/// Freezes each resource in the state of `directory`, and the ledger of the first host, if `FREEZE` is set.
+/// Freezes each resource in the state of `directory`, and the ledger of the first host, if `FREEZE`
+/// is set.
 pub fn keep(directory: &Path, hosts: &[Host]) -> Outcome {
     let Some(release) = release() else {
         return Ok(());
@@ -66,8 +65,8 @@ pub fn keep(directory: &Path, hosts: &[Host]) -> Outcome {
     Ok(())
 }
 
-/// Checks the resource of this type in the state of `directory` as later builds will check its fixture, and freezes it
-/// if `FREEZE` is set.
+/// Checks the resource of this type in the state of `directory` as later builds will check its
+/// fixture, and freezes it if `FREEZE` is set.
 pub fn keep_resource(directory: &Path, type_name: &str) -> Outcome {
     let mut resources = state::extract(directory)?.into_iter();
     let fixture = resources.find(|fixture| fixture["type"] == type_name);
@@ -77,13 +76,11 @@ pub fn keep_resource(directory: &Path, type_name: &str) -> Outcome {
 }
 
 fn write_state(release: &str, fixture: &serde_json::Value) -> Outcome {
-    // The lab builds its own etcd and step-ca. A state is read with the checksums of its release, so they come first.
+    // The lab builds its own etcd and step-ca. A state is read with the checksums of its release,
+    // so they come first.
     let sums =
         lab::archive::sha256sums(&Home::open()?).map_or(Ok(String::new()), fs::read_to_string)?;
     write(&format!("SHA256SUMS-{release}"), sums)?;
     let name = fixture["type"].as_str().ok_or("a resource has no type")?;
-    write(
-        &format!("state/{name}-{release}.json"),
-        format!("{fixture:#}\n"),
-    )
+    write(&format!("state/{name}-{release}.json"), format!("{fixture:#}\n"))
 }

@@ -58,13 +58,9 @@ fn is_preserved(found: &Json, frozen: &Json) -> bool {
 /// Has the provider upgrade a fixture, and asserts that no attribute is lost.
 pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure> {
     let name = fixture["type"].as_str().ok_or("the fixture has no type")?;
-    let version = fixture["schema_version"]
-        .as_i64()
-        .ok_or("the fixture has no version")?;
+    let version = fixture["schema_version"].as_i64().ok_or("the fixture has no version")?;
     let mut lifecycle = Lifecycle::new(plugin, name).await?;
-    lifecycle.stored.state = lifecycle
-        .upgrade_from(version, &fixture["attributes"])
-        .await?;
+    lifecycle.stored.state = lifecycle.upgrade_from(version, &fixture["attributes"]).await?;
     // Some resources have no private state.
     lifecycle.stored.private = STANDARD.decode(fixture["private"].as_str().unwrap_or_default())?;
     let upgraded = lifecycle.state_file();
@@ -79,7 +75,8 @@ pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure>
     Ok(lifecycle)
 }
 
-/// Asserts that the provider understands the state and does not only carry it: a changed configuration plans an update.
+/// Asserts that the provider understands the state and does not only carry it: a changed
+/// configuration plans an update.
 pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
     let name = lifecycle.type_name.clone();
     let (attribute, value) = match name.as_str() {
@@ -114,10 +111,7 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
 
 /// Checks a fixture that this build has just written, with a provider that has no credentials.
 pub(super) async fn check_fresh(fixture: &Json) -> Outcome {
-    let start = Start::new(
-        &crate::workdir::provider(&Home::open()?)?.binary,
-        Trust::Mutual,
-    )?;
+    let start = Start::new(&crate::workdir::provider(&Home::open()?)?.binary, Trust::Mutual)?;
     let home = start.temporary().to_owned();
     let start = start.env("HOME", &home).without("SSH_AUTH_SOCK");
     let plugin = start.plugin().await?;
@@ -135,10 +129,7 @@ pub(super) async fn check_fresh(fixture: &Json) -> Outcome {
 
     let mut lifecycle = load(&plugin, fixture).await?;
     let planned = lifecycle.plan(&configuration(&lifecycle)).await?.state;
-    assert_eq!(
-        planned, lifecycle.stored.state,
-        "the same configuration plans nothing"
-    );
+    assert_eq!(planned, lifecycle.stored.state, "the same configuration plans nothing");
     check_update(&mut lifecycle).await?;
     plugin.shutdown().await?;
     Ok(())

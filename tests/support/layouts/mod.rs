@@ -1,4 +1,5 @@
-//! Clusters as other tools leave them on their hosts, with a real etcd and RSA keys. Each script names the source that it follows.
+//! Clusters as other tools leave them on their hosts, with a real etcd and RSA keys. Each script
+//! names the source that it follows.
 
 use std::{
     collections::BTreeSet,
@@ -12,7 +13,8 @@ use lab::{Home, Host, HostSpec, Release, program::Program};
 
 use crate::{Outcome, Site, cluster::until};
 
-/// The directory on each host with etcd's binaries, the CA, and on the first host the client certificate `app`.
+/// The directory on each host with etcd's binaries, the CA, and on the first host the client
+/// certificate `app`.
 const DIRECTORY: &str = "/root/fixture";
 
 /// What a tool installs on a host.
@@ -29,34 +31,24 @@ pub struct Layout {
 
 impl Layout {
     pub const AUTOBASE: Self = Self::new("autobase", include_str!("autobase.sh"));
-    pub const DEBIAN: Self = Self {
-        scheme: "http",
-        ..Self::new("debian", include_str!("debian.sh"))
-    };
+    pub const DEBIAN: Self =
+        Self { scheme: "http", ..Self::new("debian", include_str!("debian.sh")) };
     pub const ETCDADM: Self = Self::new("etcdadm", include_str!("etcdadm.sh"));
     pub const KUBEADM: Self = Self::new("kubeadm", include_str!("kubeadm.sh"));
-    pub const KUBEASZ: Self = Self {
-        version: "3.7.3",
-        ..Self::new("kubeasz", include_str!("kubeasz.sh"))
-    };
+    pub const KUBEASZ: Self =
+        Self { version: "3.7.3", ..Self::new("kubeasz", include_str!("kubeasz.sh")) };
     pub const KUBESPRAY: Self = Self::new("kubespray", include_str!("kubespray.sh"));
-    pub const PIGSTY: Self = Self {
-        version: "3.6.16",
-        ..Self::new("pigsty", include_str!("pigsty.sh"))
-    };
+    pub const PIGSTY: Self =
+        Self { version: "3.6.16", ..Self::new("pigsty", include_str!("pigsty.sh")) };
     pub const RPM: Self = Self::new("rpm", include_str!("rpm.sh"));
 
     const fn new(name: &'static str, script: &'static str) -> Self {
-        Self {
-            name,
-            version: "3.5.21",
-            scheme: "https",
-            script,
-        }
+        Self { name, version: "3.5.21", scheme: "https", script }
     }
 }
 
-/// A running cluster that the provider does not manage, with a client that is independent of the provider.
+/// A running cluster that the provider does not manage, with a client that is independent of the
+/// provider.
 pub struct Unmanaged {
     /// Its working directory starts with the quickstart.
     pub site: Site,
@@ -78,9 +70,7 @@ impl Unmanaged {
         let site = Site::prepared(&name, vec![HostSpec::new(Release::Bookworm); members])?;
         let mut programs = Program::named("etcd")?.into_iter();
         let program = programs.find(|program| program.version == layout.version);
-        let binaries = program
-            .ok_or("an etcd of that version")?
-            .ensure(&Home::open()?)?;
+        let binaries = program.ok_or("an etcd of that version")?.ensure(&Home::open()?)?;
         let url = |host: &Host| format!("{}://{}:2379", layout.scheme, host.address());
         let endpoints = site.hosts().iter().map(url).collect::<Vec<_>>().join(",");
         let cluster = Self { site, endpoints };
@@ -103,17 +93,16 @@ impl Unmanaged {
         Ok(cluster)
     }
 
-    /// Runs a script as root on a host, counted from 1, with the variables and functions of `prelude.sh`.
+    /// Runs a script as root on a host, counted from 1, with the variables and functions of
+    /// `prelude.sh`.
     pub fn run(&self, number: usize, script: &str) -> Result<String, Box<dyn Error>> {
         let hosts = self.site.hosts();
         let (host, prelude) = (&hosts[number - 1], include_str!("prelude.sh"));
-        let addresses = hosts
-            .iter()
-            .map(|host| host.address().to_string())
-            .collect::<Vec<_>>()
-            .join(" ");
+        let addresses =
+            hosts.iter().map(|host| host.address().to_string()).collect::<Vec<_>>().join(" ");
         let script = format!(
-            "umask 022; cd {DIRECTORY}; NUMBER={number} ADDRESS={} ADDRESSES='{addresses}'\n{prelude}\n{script}",
+            "umask 022; cd {DIRECTORY}; NUMBER={number} ADDRESS={} \
+             ADDRESSES='{addresses}'\n{prelude}\n{script}",
             host.address()
         );
         let output = host.root(&["sh", "-ec", &script])?;
@@ -131,23 +120,18 @@ impl Unmanaged {
     /// Runs etcdctl against all members, with a certificate for the common name `app`.
     pub fn etcdctl(&self, arguments: &str) -> Result<String, Box<dyn Error>> {
         let client = "./etcdctl --cacert ca.crt --cert app.crt --key app.key";
-        self.run(
-            1,
-            &format!("{client} --endpoints {} {arguments}", self.endpoints),
-        )
+        self.run(1, &format!("{client} --endpoints {} {arguments}", self.endpoints))
     }
 
     pub fn await_healthy(&self) -> Outcome {
-        until("all members serve", || {
-            self.etcdctl("endpoint health").is_ok()
-        })
-        .map_err(|error| {
+        until("all members serve", || self.etcdctl("endpoint health").is_ok()).map_err(|error| {
             let journal = self.run(1, "journalctl --no-pager --lines 20 --unit 'etcd*'");
             format!("{error}\n{}", journal.unwrap_or_default()).into()
         })
     }
 
-    /// The configuration that discovery generates from the first host. It replaces `main.tf`, so nothing may be in the state yet.
+    /// The configuration that discovery generates from the first host. It replaces `main.tf`, so
+    /// nothing may be in the state yet.
     pub fn discover(&self) -> Result<String, Box<dyn Error>> {
         let site = &self.site;
         let host = site.hosts()[0].address();
@@ -172,8 +156,7 @@ impl Unmanaged {
         let write = || {
             let numbers = (0..u32::MAX).take_while(|_| is_running.load(Ordering::Relaxed));
             let keys = numbers.map(|number| format!("written/{number}"));
-            keys.filter(|key| self.etcdctl(&format!("put {key} x")).is_ok())
-                .collect::<Vec<_>>()
+            keys.filter(|key| self.etcdctl(&format!("put {key} x")).is_ok()).collect::<Vec<_>>()
         };
         let (result, written) = thread::scope(|scope| {
             let (running, writer) = (Running(&is_running), scope.spawn(write));
@@ -184,15 +167,8 @@ impl Unmanaged {
         result?;
         let stored = self.etcdctl("get written/ --prefix --keys-only")?;
         let stored: BTreeSet<&str> = stored.lines().collect();
-        let lost = written
-            .iter()
-            .filter(|key| !stored.contains(key.as_str()))
-            .collect::<Vec<_>>();
-        assert!(
-            !written.is_empty() && lost.is_empty(),
-            "{} writes; lost: {lost:?}",
-            written.len()
-        );
+        let lost = written.iter().filter(|key| !stored.contains(key.as_str())).collect::<Vec<_>>();
+        assert!(!written.is_empty() && lost.is_empty(), "{} writes; lost: {lost:?}", written.len());
         Ok(())
     }
 }

@@ -10,17 +10,12 @@ const DISK_BYTES: u64 = 4 << 30;
 
 #[test]
 fn reports_build_failures_and_leaves_nothing() -> Outcome {
-    let hosts = vec![
-        build_host::spec(Release::Trixie).disk(DISK_BYTES),
-        HostSpec::new(Release::Bullseye),
-    ];
+    let hosts =
+        vec![build_host::spec(Release::Trixie).disk(DISK_BYTES), HostSpec::new(Release::Bullseye)];
     let shop = Workshop::on("failing", hosts)?;
     let workdir = &shop.scene.workdir;
     let image = format!("{}{}", shop.kept(), on_shared());
-    shop.artifact(
-        workdir,
-        &format!("  kernel_args = [\"stand-in.exit=3\"]\n{image}"),
-    )?;
+    shop.artifact(workdir, &format!("  kernel_args = [\"stand-in.exit=3\"]\n{image}"))?;
     workdir.init()?;
     let apply = workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
@@ -32,9 +27,7 @@ fn reports_build_failures_and_leaves_nothing() -> Outcome {
 
     let extension = "  extension_images = [\"ghcr.io/absent/frr:v1\"]\n";
     shop.artifact(workdir, &format!("{extension}{image}"))?;
-    workdir
-        .apply()?
-        .expect_output("error pulling ghcr.io/absent/frr:v1: no route to host");
+    workdir.apply()?.expect_output("error pulling ghcr.io/absent/frr:v1: no route to host");
 
     let lines = format!("  extension_images = [\"oci:/srv/nothing\"]\n{image}");
     shop.artifact(workdir, &lines)?;

@@ -13,8 +13,8 @@ const COPY: &str = "talos_artifact_copy.copy";
 fn both(scene: &Scene, lines: &str) -> Outcome {
     scene.write(&format!(
         "resource \"talos_artifact\" \"image\" {{\n  provider      = etcd\n  talos_version = \
-         \"v1.11.5\"\n{lines}}}\nresource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source \
-         = talos_artifact.image.image\n{}}}\n",
+         \"v1.11.5\"\n{lines}}}\nresource \"talos_artifact_copy\" \"copy\" {{\n  provider = \
+         etcd\n  source = talos_artifact.image.image\n{}}}\n",
         on_shared()
     ))
 }
@@ -119,9 +119,7 @@ fn restores_the_image_from_the_registry() -> Outcome {
     front.rebuild();
     let fetched = || {
         let requests = front.requests().into_iter();
-        requests
-            .filter(|line| line.starts_with("GET /image/"))
-            .count()
+        requests.filter(|line| line.starts_with("GET /image/")).count()
     };
     assert_eq!(fetched(), 1);
     std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name(&scene)?))?;
@@ -129,10 +127,7 @@ fn restores_the_image_from_the_registry() -> Outcome {
     scene.workdir.expect_no_change()?;
     // Simulate a second machine with its own state.
     let places = places(&scene)?;
-    scene
-        .workdir
-        .run(&["state", "rm", "talos_artifact.image"])?
-        .expect_ok();
+    scene.workdir.run(&["state", "rm", "talos_artifact.image"])?.expect_ok();
     assert_eq!(places.len(), 3);
     for path in places {
         std::fs::remove_file(path)?;
@@ -141,21 +136,14 @@ fn restores_the_image_from_the_registry() -> Outcome {
     scene.workdir.expect_no_change()?;
     assert_eq!(scene.state("sha256")?, sha256);
     assert_eq!(hashes(&scene)?.len(), 1);
-    assert_eq!(
-        fetched(),
-        1,
-        "the image was downloaded from the factory once"
-    );
+    assert_eq!(fetched(), 1, "the image was downloaded from the factory once");
     Ok(())
 }
 
 #[test]
 fn change_plan_records_the_steps_that_were_taken() -> Outcome {
     let scene = Scene::applied(&on_shared())?;
-    scene
-        .workdir
-        .run(&["state", "rm", "talos_artifact.image"])?
-        .expect_ok();
+    scene.workdir.run(&["state", "rm", "talos_artifact.image"])?.expect_ok();
     let apply = scene.workdir.apply()?;
     apply.expect_output("upload resources:iso/");
     scene.workdir.expect_no_change()?;

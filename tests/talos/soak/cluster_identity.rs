@@ -48,9 +48,7 @@ fn another_cluster_with_the_same_names_is_not_touched() -> Outcome {
 #[test]
 fn keeps_tracking_files_on_a_disabled_storage() -> Outcome {
     let scene = Scene::applied(&on_local())?;
-    scene
-        .proxmox
-        .change_storage(LOCAL, |storage| storage.is_disabled = true);
+    scene.proxmox.change_storage(LOCAL, |storage| storage.is_disabled = true);
     let plan = scene.workdir.plan()?;
     assert_ne!(plan.code, 1, "{plan}");
     plan.expect_output("storage local on pve01, pve02 and pve03 could not be checked");
@@ -65,9 +63,7 @@ fn keeps_tracking_files_on_a_disabled_storage() -> Outcome {
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_output("Cannot remove local:iso/");
     assert_eq!(scene.proxmox.files().len(), 3);
-    scene
-        .proxmox
-        .change_storage(LOCAL, |storage| storage.is_disabled = false);
+    scene.proxmox.change_storage(LOCAL, |storage| storage.is_disabled = false);
     scene.artifact(&on_local())?;
     scene.workdir.expect_no_change()?;
     scene.workdir.destroy()?.expect_ok();
@@ -80,8 +76,9 @@ fn repairs_drift_when_the_configuration_is_unknown_at_plan() -> Outcome {
     let scene = Scene::new()?;
     let write = |turn: u32| {
         scene.write(&format!(
-            "resource \"terraform_data\" \"version\" {{\n  input = \"v1.11.5\"\n  triggers_replace = {turn}\n}}\n\
-             {RESOURCE}\n  provider = etcd\n  talos_version = terraform_data.version.output\n{}}}\n",
+            "resource \"terraform_data\" \"version\" {{\n  input = \"v1.11.5\"\n  \
+             triggers_replace = {turn}\n}}\n{RESOURCE}\n  provider = etcd\n  talos_version = \
+             terraform_data.version.output\n{}}}\n",
             on_local()
         ))
     };

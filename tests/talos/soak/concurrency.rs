@@ -38,7 +38,8 @@ impl Apply {
     }
 }
 
-/// The tag appears after the slow apply has last observed it, while that apply uploads its own installer.
+/// The tag appears after the slow apply has last observed it, while that apply uploads its own
+/// installer.
 #[test]
 fn overwrite_tag_keeps_the_installer_of_a_concurrent_build() -> Outcome {
     let shop = Workshop::new("overwrite")?;
@@ -55,16 +56,11 @@ fn overwrite_tag_keeps_the_installer_of_a_concurrent_build() -> Outcome {
     }
     proxy.hold("POST /v2/installer/blobs/uploads/");
     let held = Apply::start(slow)?;
-    until("the upload of the installer has started", || {
-        proxy.is_holding()
-    })?;
+    until("the upload of the installer has started", || proxy.is_holding())?;
     fast.apply()?.expect_ok();
     proxy.release();
     held.end()?;
-    assert_eq!(
-        state(slow, "installer_image_digest")?,
-        state(fast, "installer_image_digest")?
-    );
+    assert_eq!(state(slow, "installer_image_digest")?, state(fast, "installer_image_digest")?);
     for workdir in [slow, fast] {
         workdir.expect_no_change()?;
     }
@@ -76,11 +72,8 @@ fn overwrite_tag_keeps_the_installer_of_a_concurrent_build() -> Outcome {
 fn two_machines_that_build_at_once_have_one_image() -> Outcome {
     let shop = Workshop::new("turns")?;
     let workdirs = [shop.workdir()?, shop.workdir()?];
-    let lines = format!(
-        "  extension_images = [\"oci:{GATE}\"]\n{}{}",
-        on_shared(),
-        shop.in_registry()
-    );
+    let lines =
+        format!("  extension_images = [\"oci:{GATE}\"]\n{}{}", on_shared(), shop.in_registry());
     build_host::hold(shop.host(), true)?;
     let mut applies = Vec::new();
     for workdir in &workdirs {
@@ -115,11 +108,8 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
 fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome {
     let shop = Workshop::new("killed")?;
     let workdir = shop.workdir()?;
-    let lines = format!(
-        "  extension_images = [\"oci:{GATE}\"]\n{}{}",
-        on_shared(),
-        shop.in_registry()
-    );
+    let lines =
+        format!("  extension_images = [\"oci:{GATE}\"]\n{}{}", on_shared(), shop.in_registry());
     shop.artifact(&workdir, &lines)?;
     workdir.init()?;
     build_host::hold(shop.host(), true)?;
@@ -155,9 +145,7 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
     // Hold the first apply while it has the cache lock.
     scene.proxmox.hold_tasks();
     let one = Apply::start(&scene.workdir)?;
-    until("the upload has started", || {
-        scene.proxmox.count("POST", "/upload") == 1
-    })?;
+    until("the upload has started", || scene.proxmox.count("POST", "/upload") == 1)?;
     let other = Apply::start(&second)?;
     other.until_logged("waiting for the image")?;
     scene.proxmox.release_tasks();

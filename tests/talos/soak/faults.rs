@@ -11,11 +11,7 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     scene.artifact(&on_local())?;
     scene.workdir.init()?;
     scene.proxmox.fault(
-        Fault::once(
-            "/nodes/pve02/storage/local/upload",
-            Effect::CutAfter(100_000),
-        )
-        .times(1000),
+        Fault::once("/nodes/pve02/storage/local/upload", Effect::CutAfter(100_000)).times(1000),
     );
     let apply = scene.workdir.apply()?;
     apply.expect_output_at("was lost after", "storage = \"local\"");
@@ -24,9 +20,7 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     assert_ne!(scene.state("status")?, "ready");
     assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
     scene.proxmox.clear_faults();
-    scene
-        .proxmox
-        .end_task("imgcopy", TaskEnd::Early("disk quota exceeded".to_owned()));
+    scene.proxmox.end_task("imgcopy", TaskEnd::Early("disk quota exceeded".to_owned()));
     let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
     apply.expect_output_at("disk quota exceeded", "storage = \"local\"");
@@ -34,11 +28,7 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     assert_eq!(scene.state("status")?, "ready");
     scene.workdir.expect_no_change()?;
     let builds = scene.factory.front().builds();
-    assert_eq!(
-        builds.len(),
-        2,
-        "image and installer, built once: {builds:?}"
-    );
+    assert_eq!(builds.len(), 2, "image and installer, built once: {builds:?}");
     scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
@@ -88,10 +78,7 @@ fn expect_factory_outage(scene: &Scene, line: &str) -> Outcome {
     let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_output_at("cannot continue", line);
-    apply.expect_output_at(
-        &format!("The Image Factory {} is unreachable", url(line, scene)),
-        line,
-    );
+    apply.expect_output_at(&format!("The Image Factory {} is unreachable", url(line, scene)), line);
     assert!(scene.proxmox.files().is_empty());
     // No resource was created, so none is tainted.
     let state = scene.workdir.run(&["state", "list"])?;
@@ -143,9 +130,7 @@ fn reports_a_factory_outage() -> Outcome {
     assert_eq!(scene.state("status")?, "ready");
     // New content cannot be applied, and the existing file is kept.
     scene.artifact(&format!("  kernel_args = [\"a=b\"]\n{}", on_shared()))?;
-    scene
-        .changes()?
-        .expect_output("Cannot verify the Talos version and extensions");
+    scene.changes()?.expect_output("Cannot verify the Talos version and extensions");
     let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_output_at("is unreachable", RESOURCE);
@@ -171,10 +156,7 @@ fn registers_a_schematic_that_the_factory_lost() -> Outcome {
     scene.runtime.block_on(scene.factory.restart_with(&catalog));
     let plan = scene.changes()?;
     plan.expect_output(&format!("no longer has schematic {id}"));
-    plan.expect_output(&format!(
-        "register schematic {id} with {}",
-        scene.factory.url()
-    ));
+    plan.expect_output(&format!("register schematic {id} with {}", scene.factory.url()));
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     let front = scene.factory.front();
@@ -229,7 +211,8 @@ fn waits_for_a_slow_first_build() -> Outcome {
 #[test]
 fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
     let scene = Scene::new()?;
-    let image = "resource \"talos_artifact\" \"image\" {\n  provider = etcd\n  talos_version = \"v1.11.5\"\n}\n";
+    let image = "resource \"talos_artifact\" \"image\" {\n  provider = etcd\n  talos_version = \
+                 \"v1.11.5\"\n}\n";
     scene.write(image)?;
     scene.workdir.init()?;
     scene.workdir.apply()?.expect_ok();
@@ -247,12 +230,7 @@ fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
     assert!(scene.proxmox.files().is_empty());
     scene
         .workdir
-        .run(&[
-            "apply",
-            "-auto-approve",
-            "-no-color",
-            "-replace=talos_artifact.image",
-        ])?
+        .run(&["apply", "-auto-approve", "-no-color", "-replace=talos_artifact.image"])?
         .expect_ok();
     scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 1);

@@ -9,16 +9,10 @@ const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4
 #[test]
 fn decompresses_a_raw_image_before_the_upload() -> Outcome {
     let scene = Scene::applied(&format!("  image_format = \"raw\"\n{}", on_local()))?;
-    let image = scene
-        .factory
-        .front()
-        .image(ID, "v1.11.5", "nocloud-amd64.raw");
+    let image = scene.factory.front().image(ID, "v1.11.5", "nocloud-amd64.raw");
     // The factory serves the image compressed.
     let builds = scene.factory.front().builds();
-    assert!(
-        builds.contains(&format!("{ID}/v1.11.5/nocloud-amd64.raw.zst")),
-        "{builds:?}"
-    );
+    assert!(builds.contains(&format!("{ID}/v1.11.5/nocloud-amd64.raw.zst")), "{builds:?}");
     assert_eq!(scene.state("sha256")?, image.digest().hex());
     assert_eq!(scene.state("size_bytes")?, image.size_bytes());
     let name = format!("talos-v1.11.5-nocloud-amd64-{}.raw", &ID[..8]);
@@ -36,19 +30,12 @@ fn decompresses_a_raw_image_before_the_upload() -> Outcome {
 
 #[test]
 fn transfers_a_qcow2_image_by_upload_and_by_download() -> Outcome {
-    let image_of = |scene: &Scene| {
-        scene
-            .factory
-            .front()
-            .image(ID, "v1.11.5", "nocloud-amd64.qcow2")
-    };
+    let image_of =
+        |scene: &Scene| scene.factory.front().image(ID, "v1.11.5", "nocloud-amd64.qcow2");
     let name = format!("talos-v1.11.5-nocloud-amd64-{}.qcow2", &ID[..8]);
     for (lines, how) in [
         (on_shared(), "/upload"),
-        (
-            on_shared().replace("  }\n", "    transfer = \"download\"\n  }\n"),
-            "/download-url",
-        ),
+        (on_shared().replace("  }\n", "    transfer = \"download\"\n  }\n"), "/download-url"),
     ] {
         let scene = Scene::applied(&format!("  image_format = \"qcow2\"\n{lines}"))?;
         assert_eq!(scene.proxmox.count("POST", how), 1);
@@ -89,9 +76,7 @@ fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
         let scene = Scene::new()?;
         scene.artifact(&format!("  image_format = \"{format}\"\n"))?;
         scene.workdir.init()?;
-        scene
-            .changes()?
-            .expect_output("compute the checksum of the image");
+        scene.changes()?.expect_output("compute the checksum of the image");
         scene.workdir.apply()?.expect_ok();
         let image = scene.factory.front().image(ID, "v1.11.5", path);
         let state = scene.workdir.state(crate::scene::IMAGE)?;
@@ -101,10 +86,7 @@ fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
         let repository = format!("{}/nocloud-installer/{ID}", scene.factory.host());
         assert_eq!(state["installer_image"], format!("{repository}:v1.11.5"));
         let digest = state["installer_image_digest"].as_str().unwrap_or_default();
-        assert!(
-            digest.starts_with(&format!("{repository}@sha256:")),
-            "{digest}"
-        );
+        assert!(digest.starts_with(&format!("{repository}@sha256:")), "{digest}");
         assert_eq!(state["image"]["installer_image_digest"], digest);
         scene.workdir.expect_no_change()?;
         let cache = scene.workdir.directory().join("cache");

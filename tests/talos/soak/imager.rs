@@ -30,8 +30,8 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     let shop = Workshop::new("imager")?;
     let scene = &shop.scene;
     let content = format!(
-        "{}  extension_images = [\"ghcr.io/example/frr:v1\"]\n  kernel_args = [\"console=ttyS0\"]\n  meta = {{ \
-         \"10\" = \"x\" }}\n",
+        "{}  extension_images = [\"ghcr.io/example/frr:v1\"]\n  kernel_args = \
+         [\"console=ttyS0\"]\n  meta = {{ \"10\" = \"x\" }}\n",
         shop.in_registry(),
     );
     shop.artifact(&scene.workdir, &format!("{content}{}", on_local()))?;
@@ -61,12 +61,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     }
     let digest = state(&scene.workdir, "installer_image_digest")?;
     let installer: registry::Reference = digest.as_str().unwrap_or_default().parse()?;
-    assert!(
-        scene
-            .runtime
-            .block_on(registries.find(&installer))?
-            .is_some()
-    );
+    assert!(scene.runtime.block_on(registries.find(&installer))?.is_some());
 
     // From here on, no build is possible. The registry suffices, even for a runner with an empty
     // cache.
@@ -76,10 +71,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     let plan = scene.changes()?;
     plan.expect_output(&format!("pve02: {LOCAL}:iso/{name} is missing"));
     assert!(!plan.text.contains(". build the "), "{plan}");
-    assert!(
-        !plan.text.contains("~ sha256"),
-        "the bytes are known: {plan}"
-    );
+    assert!(!plan.text.contains("~ sha256"), "the bytes are known: {plan}");
     scene.workdir.apply()?.expect_ok();
     assert_eq!(state(&scene.workdir, "sha256")?, sha256);
     assert_eq!(scene.proxmox.files().len(), 3);
@@ -92,7 +84,8 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     other.write(
         "copy.tf",
         &format!(
-            "resource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source   = talos_artifact.image.image\n{copy}}}\n"
+            "resource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source   = \
+             talos_artifact.image.image\n{copy}}}\n"
         ),
     )?;
     other.init()?;
@@ -107,11 +100,6 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     // The tag survives the destroy, because other clusters may install from it.
-    assert!(
-        scene
-            .runtime
-            .block_on(registries.find(&installer))?
-            .is_some()
-    );
+    assert!(scene.runtime.block_on(registries.find(&installer))?.is_some());
     shop.down()
 }

@@ -14,17 +14,13 @@ use crate::scene::{Scene, on_local, on_shared};
 /// How long an apply may take to reach the point where it is killed.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-/// An image size whose second half does not fit into this kernel's socket buffers. A smaller upload that is held midway would
-/// still arrive whole after the kill.
+/// An image size whose second half does not fit into this kernel's socket buffers. A smaller upload
+/// that is held midway would still arrive whole after the kill.
 fn larger_than_socket_buffers() -> Result<u64, Box<dyn Error>> {
     let mut buffered = 0;
     for setting in ["tcp_rmem", "tcp_wmem"] {
         let limits = std::fs::read_to_string(format!("/proc/sys/net/ipv4/{setting}"))?;
-        buffered += limits
-            .split_whitespace()
-            .last()
-            .ok_or("a maximum")?
-            .parse::<u64>()?;
+        buffered += limits.split_whitespace().last().ok_or("a maximum")?.parse::<u64>()?;
     }
     Ok(2 * buffered + (16 << 20))
 }
@@ -55,9 +51,7 @@ fn kill_when(scene: &Scene, is_there: impl Fn() -> bool) -> Result<(), Box<dyn E
 /// The logged progress values of a transfer, in percent.
 fn percents(log: &str, what: &str) -> Vec<u32> {
     let what = format!("what=\"{what}");
-    let lines = log
-        .lines()
-        .filter(|line| line.contains("transfer progress"));
+    let lines = log.lines().filter(|line| line.contains("transfer progress"));
     let percents = lines.filter(|line| line.contains(&what)).map(|line| {
         let (_, percent) = line.split_once(" percent=")?;
         percent.split(' ').next()?.parse().ok()
@@ -92,29 +86,18 @@ fn completes(scene: &Scene, files: usize, uploads: usize) -> Outcome {
         let path = scene.proxmox.path("pve01", "local", "iso", "x");
         let root = path.ancestors().find(|root| root.join(file).is_file());
         let root = root.ok_or("the server keeps its files in one place")?;
-        assert_eq!(
-            size,
-            root.join(file).metadata()?.len(),
-            "{}",
-            file.display()
-        );
+        assert_eq!(size, root.join(file).metadata()?.len(), "{}", file.display());
     }
     scene.workdir.destroy()?.expect_ok();
     let left = scene.proxmox.files();
-    assert!(
-        left.is_empty(),
-        "the killed run's files are owned: {left:?}"
-    );
+    assert!(left.is_empty(), "the killed run's files are owned: {left:?}");
     Ok(())
 }
 
 /// Images that the factory built, without installers.
 fn images(scene: &Scene) -> usize {
     let builds = scene.factory.front().builds();
-    builds
-        .iter()
-        .filter(|build| build.contains("nocloud-amd64"))
-        .count()
+    builds.iter().filter(|build| build.contains("nocloud-amd64")).count()
 }
 
 /// How often the image was fetched.
@@ -127,10 +110,7 @@ fn fetches(scene: &Scene) -> usize {
 #[test]
 fn in_the_middle_of_an_upload() -> Outcome {
     let scene = Scene::new()?;
-    scene
-        .factory
-        .front()
-        .set_image_size(larger_than_socket_buffers()?);
+    scene.factory.front().set_image_size(larger_than_socket_buffers()?);
     scene.artifact(&on_local())?;
     scene.workdir.init()?;
     scene.proxmox.hold_uploads(&["pve03"]);
@@ -155,10 +135,9 @@ fn in_the_middle_of_an_upload() -> Outcome {
     settle(&scene);
     assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
     let log = std::fs::read_to_string(&log)?;
-    for (what, expected) in [
-        ("fetching ", [50, 100].as_slice()),
-        ("uploading to local on pve01", &[100]),
-    ] {
+    for (what, expected) in
+        [("fetching ", [50, 100].as_slice()), ("uploading to local on pve01", &[100])]
+    {
         let found = percents(&log, what);
         let is_logged = |percent| found.contains(percent);
         assert!(expected.iter().all(is_logged), "{what}: {found:?}");
@@ -218,14 +197,8 @@ fn replaces_a_partial_file_from_a_failed_copy() -> Outcome {
 
 /// The planned file name of the image.
 fn planned_name(scene: &Scene) -> Result<String, Box<dyn Error>> {
-    scene
-        .workdir
-        .run(&["plan", "-no-color", "-out=saved"])?
-        .expect_ok();
-    let shown = scene
-        .workdir
-        .command(&["show", "-json", "saved"])?
-        .output()?;
+    scene.workdir.run(&["plan", "-no-color", "-out=saved"])?.expect_ok();
+    let shown = scene.workdir.command(&["show", "-json", "saved"])?.output()?;
     let plan: serde_json::Value = serde_json::from_slice(&shown.stdout)?;
     let after = &plan["resource_changes"][0]["change"]["after"];
     let name = after["talos_image_file_name"].as_str();

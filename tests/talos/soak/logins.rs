@@ -38,10 +38,7 @@ fn uses_the_id_from_a_factory_with_accounts() -> Outcome {
     assert_eq!(scene.state("talos_image_id")?, id.as_str());
     let name = scene.state("talos_image_file_name")?;
     assert!(name.as_str().is_some_and(|name| name.contains(&id[..8])));
-    let image = scene
-        .factory
-        .front()
-        .image(&id, "v1.11.5", "nocloud-amd64.iso");
+    let image = scene.factory.front().image(&id, "v1.11.5", "nocloud-amd64.iso");
     assert_eq!(scene.state("sha256")?, image.digest().hex());
     assert_eq!(scene.proxmox.files().len(), 3);
     for _ in 0..2 {
@@ -56,10 +53,7 @@ fn uses_the_id_from_a_factory_with_accounts() -> Outcome {
     scene.workdir.expect_no_change()?;
 
     // New content gets a new ID, which the factory assigns again.
-    scene.artifact(&format!(
-        "  kernel_args = [\"console=ttyS0\"]\n{}{installer}",
-        on_shared()
-    ))?;
+    scene.artifact(&format!("  kernel_args = [\"console=ttyS0\"]\n{}{installer}", on_shared()))?;
     scene.changes()?.expect_output("(known after apply)");
     scene.workdir.apply()?.expect_ok();
     assert_ne!(scene.state("schematic_id")?, id.as_str());
@@ -80,16 +74,8 @@ fn the_plan_is_empty_if_authentication_does_not_change_the_id() -> Outcome {
     assert_eq!(scene.state("schematic_id")?, USUAL_ID);
     // The factory's registry is queried with the same credentials.
     let digest = scene.state("installer_image_digest")?;
-    let expected = format!(
-        "{}/nocloud-installer/{USUAL_ID}@sha256:",
-        scene.factory.host()
-    );
-    assert!(
-        digest
-            .as_str()
-            .is_some_and(|digest| digest.starts_with(&expected)),
-        "{digest}"
-    );
+    let expected = format!("{}/nocloud-installer/{USUAL_ID}@sha256:", scene.factory.host());
+    assert!(digest.as_str().is_some_and(|digest| digest.starts_with(&expected)), "{digest}");
     scene.workdir.expect_no_change()?;
     Ok(())
 }
@@ -113,23 +99,19 @@ fn reports_wrong_factory_credentials() -> Outcome {
 #[test]
 fn reports_registry_rejections_and_the_next_apply_completes() -> Outcome {
     let scene = Scene::new()?;
-    let closed = scene.runtime.block_on(RegistryServer::start(Options {
-        login: Login::Basic,
-        ..Options::default()
-    }));
+    let closed = scene
+        .runtime
+        .block_on(RegistryServer::start(Options { login: Login::Basic, ..Options::default() }));
     let host = closed.host().to_owned();
-    let lines = format!(
-        "  installer {{\n    repository = \"{host}/installer\"\n  }}\n{}",
-        on_shared()
-    );
+    let lines =
+        format!("  installer {{\n    repository = \"{host}/installer\"\n  }}\n{}", on_shared());
     scene.artifact(&lines)?;
     scene.workdir.init()?;
     // The registry rejects anonymous clients.
     let line = format!("repository = \"{host}/installer\"");
-    scene.changes()?.expect_output_at(
-        &format!("{host} did not authenticate an anonymous client"),
-        &line,
-    );
+    scene
+        .changes()?
+        .expect_output_at(&format!("{host} did not authenticate an anonymous client"), &line);
     let apply = scene.workdir.apply()?;
     apply.expect_output_at("no credentials are configured for this registry", &line);
     // The next run has credentials, but the registry is read-only.
@@ -144,10 +126,9 @@ fn reports_registry_rejections_and_the_next_apply_completes() -> Outcome {
     apply.expect_output_at("could not copy the installer", &line);
     assert!(!apply.text.contains(PASSWORD), "{apply}");
     assert_ne!(scene.state("status")?, "ready", "{apply}");
-    let closed = scene.runtime.block_on(closed.restart(Options {
-        login: Login::Basic,
-        ..Options::default()
-    }));
+    let closed = scene
+        .runtime
+        .block_on(closed.restart(Options { login: Login::Basic, ..Options::default() }));
     scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
     scene.workdir.expect_no_change()?;
@@ -162,7 +143,8 @@ fn overwrites_a_tag_only_with_overwrite_tag() -> Outcome {
     let host = scene.registry.host().to_owned();
     let installer = |more: &str| {
         format!(
-            "  image_format = \"none\"\n  installer {{\n    repository = \"{host}/installer\"\n    tag =              \"v1.11.5\"\n{more}  }}\n"
+            "  image_format = \"none\"\n  installer {{\n    repository = \"{host}/installer\"\n    \
+             tag =              \"v1.11.5\"\n{more}  }}\n"
         )
     };
     scene.artifact(&installer(""))?;

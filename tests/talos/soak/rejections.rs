@@ -13,11 +13,8 @@ const TOKEN: &str = "ci@pve!images=6f0e3f42-0d7d-4d6b-9a59-0c4a9b9f2d11";
 fn cluster(privileges: &[&str]) -> Spec {
     let (_, secret) = TOKEN.split_once('=').unwrap_or_default();
     let mut spec = Spec::default();
-    spec.accounts.push(
-        Account::new("ci@pve")
-            .grant("/storage", privileges)
-            .token("images", secret),
-    );
+    spec.accounts
+        .push(Account::new("ci@pve").grant("/storage", privileges).token("images", secret));
     spec
 }
 
@@ -64,10 +61,10 @@ fn names_the_missing_upload_privilege() -> Outcome {
     }
     let download = on_shared().replace("  }\n", "    transfer = \"download\"\n  }\n");
     scene.artifact(&download)?;
-    scene.workdir.plan()?.expect_output_at(
-        "Sys.AccessNetwork on /nodes/pve01",
-        "storage = \"resources\"",
-    );
+    scene
+        .workdir
+        .plan()?
+        .expect_output_at("Sys.AccessNetwork on /nodes/pve01", "storage = \"resources\"");
     assert!(scene.proxmox.files().is_empty());
     assert_eq!(scene.proxmox.count("POST", "/"), 0, "nothing was tried");
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
@@ -171,9 +168,7 @@ fn reports_a_full_storage_and_leaves_no_partial_file() -> Outcome {
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     let builds = scene.factory.front().builds();
-    let images = builds
-        .iter()
-        .filter(|build| build.contains("nocloud-amd64"));
+    let images = builds.iter().filter(|build| build.contains("nocloud-amd64"));
     assert_eq!(images.count(), 1, "{builds:?}");
     Ok(())
 }
@@ -186,25 +181,17 @@ fn an_identical_file_is_adopted_and_stays() -> Outcome {
     let image = front.image(id, "v1.11.5", "nocloud-amd64.iso");
     let name = "uploaded-by-hand.iso";
     for node in ["pve01", "pve02", "pve03"] {
-        scene
-            .proxmox
-            .put(node, LOCAL, "iso", name, &image.bytes())?;
+        scene.proxmox.put(node, LOCAL, "iso", name, &image.bytes())?;
     }
     scene.artifact(&format!("  file_name = \"{name}\"\n{}", on_local()))?;
     scene.workdir.init()?;
-    scene
-        .changes()?
-        .expect_output("was not written by this resource");
+    scene.changes()?.expect_output("was not written by this resource");
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.state("sha256")?, image.digest().hex());
     scene.workdir.destroy()?.expect_ok();
-    assert_eq!(
-        scene.proxmox.files().len(),
-        3,
-        "an adopted file is not removed"
-    );
+    assert_eq!(scene.proxmox.files().len(), 3, "an adopted file is not removed");
     Ok(())
 }
 
@@ -219,33 +206,17 @@ fn rejects_missing_storages_and_nodes_at_plan() -> Outcome {
         )
     };
     for (lines, message, at) in [
-        (
-            on("absent", "pve02"),
-            "no storage absent",
-            "storage = \"absent\"",
-        ),
+        (on("absent", "pve02"), "no storage absent", "storage = \"absent\""),
         (on(SHARED, "pve09"), "no node pve09", "nodes"),
         (on(LOCAL, "pve09"), "no node pve09", "nodes"),
         (on("", "pve02"), "is not a valid storage ID", "storage ="),
-        (
-            on("a..b", "pve02"),
-            "is not a valid storage ID",
-            "storage = \"a..b\"",
-        ),
-        (
-            on("../x", "pve02"),
-            "is not a valid storage ID",
-            "storage = \"../x\"",
-        ),
+        (on("a..b", "pve02"), "is not a valid storage ID", "storage = \"a..b\""),
+        (on("../x", "pve02"), "is not a valid storage ID", "storage = \"../x\""),
         (on(LOCAL, ""), "is not a valid node name", "nodes"),
         (on(LOCAL, ".."), "is not a valid node name", "nodes"),
         (on(LOCAL, "a/b"), "is not a valid node name", "nodes"),
         ("  file_name = \"\"\n".to_owned(), "1 to 255", "file_name"),
-        (
-            "  file_name = \"../x.iso\"\n".to_owned(),
-            "without a directory",
-            "file_name",
-        ),
+        ("  file_name = \"../x.iso\"\n".to_owned(), "without a directory", "file_name"),
         (
             "  file_name = \"x..iso\"\n".to_owned(),
             "must not start with a dot or contain",

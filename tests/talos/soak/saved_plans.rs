@@ -23,16 +23,8 @@ fn rejects_a_step_that_the_plan_did_not_include() -> Outcome {
     apply.expect_output(&format!("\"upload {LOCAL}:iso/{name} on pve01\""));
     apply.expect_output("Run plan again");
     assert!(!apply.text.contains("bug in the provider"), "{apply}");
-    assert_eq!(
-        scene.proxmox.count("POST", "/upload"),
-        3,
-        "those of creation"
-    );
-    assert_eq!(
-        scene.proxmox.count("DELETE", ""),
-        0,
-        "it stops before all steps"
-    );
+    assert_eq!(scene.proxmox.count("POST", "/upload"), 3, "those of creation");
+    assert_eq!(scene.proxmox.count("DELETE", ""), 0, "it stops before all steps");
     scene.factory.front().set_image_size(1 << 20);
     scene.workdir.apply()?.expect_ok();
     scene.workdir.expect_no_change()?;

@@ -21,9 +21,7 @@ fn create_before_destroy_keeps_the_file() -> Outcome {
     let lines = "  lifecycle {\n    create_before_destroy = true\n  }\n";
     let scene = Scene::applied(&format!("{}{lines}", on_shared()))?;
     let replaced =
-        scene
-            .workdir
-            .run(&["apply", "-auto-approve", "-replace=talos_artifact.image"])?;
+        scene.workdir.run(&["apply", "-auto-approve", "-replace=talos_artifact.image"])?;
     replaced.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "{replaced}");
     assert_eq!(scene.proxmox.count("DELETE", ""), 0);
@@ -66,18 +64,10 @@ fn rejects_two_resources_with_one_name_and_different_content() -> Outcome {
 #[test]
 fn checks_new_destinations_at_plan() -> Outcome {
     let scene = Scene::applied(&on_shared())?;
-    scene
-        .proxmox
-        .put("pve01", SHARED, "iso", "mine.iso", b"mine")?;
+    scene.proxmox.put("pve01", SHARED, "iso", "mine.iso", b"mine")?;
     for (lines, message) in [
-        (
-            format!("  file_name = \"mine.iso\"\n{}", on_shared()),
-            "File name already in use",
-        ),
-        (
-            on_shared().replace(SHARED, "rbd-vm"),
-            "Storage does not support this content type",
-        ),
+        (format!("  file_name = \"mine.iso\"\n{}", on_shared()), "File name already in use"),
+        (on_shared().replace(SHARED, "rbd-vm"), "Storage does not support this content type"),
         (on_shared().replace("pve03", "pve77"), "no node pve77"),
     ] {
         scene.artifact(&lines)?;

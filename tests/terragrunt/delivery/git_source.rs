@@ -50,9 +50,7 @@ fn the_call_in_every_readme_is_valid() -> Outcome {
         assert!(call.contains(&source), "{call}");
         let from_git = format!("\"git::{url}//terragrunt-examples/modules/{name}?ref={TAG}\"");
         calls += call;
-        calls += &call
-            .replace(&source, &from_git)
-            .replace("module \"", "module \"git_");
+        calls += &call.replace(&source, &from_git).replace("module \"", "module \"git_");
     }
 
     let mut clis = vec![Cli::Tofu];
@@ -83,8 +81,7 @@ fn one_file_points_every_unit_at_a_tag() -> Outcome {
     tree.edit(file, "ref        = \"\"", &format!("ref = \"{TAG}\""))?;
 
     // This downloads the module of every unit.
-    tree.terragrunt("", &["hcl", "validate", "--inputs", "--strict"])?
-        .expect_ok();
+    tree.terragrunt("", &["hcl", "validate", "--inputs", "--strict"])?.expect_ok();
     // This module calls its siblings, and reads a template.
     tree.pretend_artifacts()?;
     let plan = tree.terragrunt("clusters/cluster-101/config", &["plan", "-no-color"])?;

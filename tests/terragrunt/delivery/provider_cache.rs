@@ -15,15 +15,13 @@ fn init_finds_the_installed_provider() -> Outcome {
     let guide = read("docs/guides/many-clusters.md")?;
     let (_, section) = guide.split_once("### Provider cache").ok_or("a section")?;
     let settings = example(section).ok_or("a CLI configuration")?;
-    fs::write(
-        home.join(".terraformrc"),
-        settings.replace("/home/ops", &home.to_string_lossy()),
-    )?;
+    fs::write(home.join(".terraformrc"), settings.replace("/home/ops", &home.to_string_lossy()))?;
     let cache = home.join("cache");
     tree.set("TG_PROVIDER_CACHE", "true");
     tree.set("TG_PROVIDER_CACHE_DIR", &cache.to_string_lossy());
 
-    // The cache server queries the public registry when it starts, so it gets a network with only loopback.
+    // The cache server queries the public registry when it starts, so it gets a network with only
+    // loopback.
     let script = format!(
         "unset TF_CLI_CONFIG_FILE && '{}' install &&
          unshare --net sh -c 'ip link set lo up && terragrunt init && terragrunt validate'",

@@ -19,14 +19,10 @@ fn minio_without_a_kms_stores_state_unless_encryption_is_requested() -> Outcome 
     add_unit(&tree, "text")?;
     let apply = ["apply", "-auto-approve", "-no-color"];
     tree.terragrunt(UNIT, &apply)?.expect_ok();
-    assert_eq!(
-        bucket.client().keys()?,
-        [format!("{UNIT}/terraform.tfstate")]
-    );
+    assert_eq!(bucket.client().keys()?, [format!("{UNIT}/terraform.tfstate")]);
 
     tree.set("TG_STATE_ENCRYPT", "true");
-    tree.terragrunt(UNIT, &["init", "-reconfigure"])?
-        .expect_ok();
+    tree.terragrunt(UNIT, &["init", "-reconfigure"])?.expect_ok();
     // `root.hcl` would retry the lock for ten minutes.
     let refused = tree.terragrunt(UNIT, &[&apply[..], &["-lock-timeout=0s"]].concat())?;
     assert_ne!(refused.code, 0, "{refused}");

@@ -25,7 +25,8 @@ fn environment(workflow: &str) -> Vec<(&str, &str)> {
     entries.filter_map(|line| line.split_once(": ")).collect()
 }
 
-/// Runs a workflow's shell step in the unit's parent directory. Returns the log and the job summary.
+/// Runs a workflow's shell step in the unit's parent directory. Returns the log and the job
+/// summary.
 fn run(
     tree: &mut Tree,
     name: &str,
@@ -113,23 +114,16 @@ fn a_change_is_shown_as_text_and_fails_the_drift_job_until_it_is_applied() -> Ou
     assert!(inert.contains("::error::forged"), "{log}");
     let (_, block) = summary.split_once("\n\n").ok_or("a summary")?;
     assert!(block.contains("<img src=x>"), "{summary}");
-    assert!(
-        block.lines().all(|line| line.starts_with("    ")),
-        "{summary}"
-    );
+    assert!(block.lines().all(|line| line.starts_with("    ")), "{summary}");
     assert_eq!(fs::read_to_string(tree.live("../key"))?, format!("{KEY}\n"));
     assert_eq!(tree.shell("..", "stat -c %a key")?.text, "600\n");
 
     let (log, summary) = run(&mut tree, "drift", &settings)?;
     assert_eq!(log.code, 2, "{log}");
-    assert!(
-        summary.contains("(cd unit && terragrunt apply)"),
-        "{summary}"
-    );
+    assert!(summary.contains("(cd unit && terragrunt apply)"), "{summary}");
 
     tree.keep_state_in(&bucket);
-    tree.terragrunt(UNIT, &["apply", "-auto-approve"])?
-        .expect_ok();
+    tree.terragrunt(UNIT, &["apply", "-auto-approve"])?.expect_ok();
     tree.unset("TG_STATE_BUCKET");
     run(&mut tree, "drift", &settings)?.0.expect_ok();
     Ok(())

@@ -18,11 +18,7 @@ const KMS: &str = "https://127.0.0.1:2";
 pub(super) fn add_own_ca(tree: &Tree) -> Outcome {
     copy(&tree.live("etcd/ca"), &tree.live("etcd/config-ca"))?;
     tree.edit("etcd/config-ca/ca.hcl", "# port", "port")?;
-    tree.edit(
-        "etcd/config/cluster.hcl",
-        "locals {\n",
-        "locals {\nca_unit = \"config-ca\"\n",
-    )
+    tree.edit("etcd/config/cluster.hcl", "locals {\n", "locals {\nca_unit = \"config-ca\"\n")
 }
 
 /// A tree with a bucket, and KMS keys for the clusters and the CA.
@@ -128,17 +124,11 @@ fn a_cluster_reads_and_waits_for_its_own_ca() -> Outcome {
     }
     for (unit, expected) in [
         ("etcd/ca", json!(["main", null, null, "alias/ca", "acme"])),
-        (
-            "etcd/config-ca",
-            json!(["config-ca", "config-ca", 9001, "alias/own", "acme"]),
-        ),
+        ("etcd/config-ca", json!(["config-ca", "config-ca", 9001, "alias/own", "acme"])),
     ] {
         let ca = inputs(&tree, unit)?;
         let (key, bucket) = (&ca["backup"]["kms_key_id"], &ca["backup"]["s3"]["bucket"]);
-        assert_eq!(
-            json!([ca["name"], ca["instance"], ca["port"], key, bucket]),
-            expected
-        );
+        assert_eq!(json!([ca["name"], ca["instance"], ca["port"], key, bucket]), expected);
     }
     Ok(())
 }
@@ -151,7 +141,8 @@ fn a_cluster_is_planned_before_its_own_ca_exists() -> Outcome {
     fs::write(
         tree.live("etcd/config/cluster.hcl"),
         format!(
-            "locals {{\nca_unit = \"config-ca\"\nclient_port = 2579\npeer_port = 2580\n{nodes}\n}}\n"
+            "locals {{\nca_unit = \"config-ca\"\nclient_port = 2579\npeer_port = 2580\n{nodes}\n\
+             }}\n"
         ),
     )?;
     let plan = tree.terragrunt("etcd/config", &["plan", "-no-color"])?;
@@ -170,11 +161,7 @@ fn a_ca_that_is_misspelt_or_collides_is_refused() -> Outcome {
     for (unit, settings, error) in [
         ("etcd/config-ca", "", "etcd/ca also uses port 9000"),
         ("etcd/k8s", "port = 2379", "etcd/config-ca also uses port"),
-        (
-            "etcd/config-ca",
-            "port = 9001\nname = \"main\"",
-            "etcd/ca is also named main",
-        ),
+        ("etcd/config-ca", "port = 9001\nname = \"main\"", "etcd/ca is also named main"),
     ] {
         fs::write(tree.live(CA), format!("locals {{\n{settings}\n}}\n"))?;
         expect_refusal(&tree, unit, error)?;

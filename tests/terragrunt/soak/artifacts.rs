@@ -37,18 +37,12 @@ impl Works {
         tree.set("PROXMOX_VE_API_TOKEN", ROOT_TOKEN);
         tree.set("PROXMOX_VE_FINGERPRINT", proxmox.fingerprint("pve01"));
         tree.set("TALOS_FACTORY_URL", &factory.url());
-        Ok(Self {
-            tree,
-            proxmox,
-            factory,
-            runtime,
-        })
+        Ok(Self { tree, proxmox, factory, runtime })
     }
 
     /// An output of a unit of the artifacts.
     pub(crate) fn output(&self, unit: &str, name: &str) -> Result<Json, Box<dyn Error>> {
-        self.tree
-            .json(&format!("artifacts/{unit}"), &["output", "-json", name])
+        self.tree.json(&format!("artifacts/{unit}"), &["output", "-json", name])
     }
 
     /// The builds and uploads so far.
@@ -59,9 +53,7 @@ impl Works {
 
     /// Fails the test unless the plan is empty.
     pub(crate) fn expect_no_change(&self) -> Outcome {
-        let plan = self
-            .tree
-            .all("artifacts", &["plan", "-no-color", "-detailed-exitcode"])?;
+        let plan = self.tree.all("artifacts", &["plan", "-no-color", "-detailed-exitcode"])?;
         assert_eq!(plan.code, 0, "nothing is left to do: {plan}");
         Ok(())
     }
@@ -85,10 +77,7 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     apply.expect_ok();
     apply.expect_output("Succeeded 2");
     let built = works.work();
-    let images = built
-        .0
-        .iter()
-        .filter(|build| build.contains("nocloud-amd64"));
+    let images = built.0.iter().filter(|build| build.contains("nocloud-amd64"));
     assert_eq!((images.count(), built.1), (1, 1), "{built:?}");
     assert_eq!(works.proxmox.files().len(), 1);
 
@@ -98,27 +87,15 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
         assert_eq!(ids[node], format!("resources:iso/{iso}"));
     }
     for name in ["talos_version", "kubernetes_version", "talos_image_id"] {
-        assert_eq!(
-            works.output("images", name)?,
-            works.output("registry", name)?
-        );
+        assert_eq!(works.output("images", name)?, works.output("registry", name)?);
     }
     assert_eq!(works.output("images", "talos_version")?, "v1.11.5");
     assert_eq!(works.output("images", "talos_image_id")?, ID);
-    assert_eq!(
-        works.output("images", "installer_image")?,
-        format!("{installer}:v1.11.5")
-    );
+    assert_eq!(works.output("images", "installer_image")?, format!("{installer}:v1.11.5"));
     let digest = works.output("images", "installer_image_digest")?;
     let digest = digest.as_str().unwrap_or_default();
-    assert!(
-        digest.starts_with(&format!("{installer}@sha256:")),
-        "{digest}"
-    );
-    let image = works
-        .factory
-        .front()
-        .image(ID, "v1.11.5", "nocloud-amd64.iso");
+    assert!(digest.starts_with(&format!("{installer}@sha256:")), "{digest}");
+    let image = works.factory.front().image(ID, "v1.11.5", "nocloud-amd64.iso");
     assert_eq!(works.output("images", "sha256")?, image.digest().hex());
     let there = works.proxmox.path("pve02", "resources", "iso", &iso);
     assert!(fs::read(there)? == image.bytes());
@@ -130,21 +107,14 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     plan.expect_ok();
     plan.expect_output(&format!("file_id = \"resources:iso/{iso}\""));
     let config = "clusters/cluster-104/config";
-    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     works.expect_no_change()?;
     assert_eq!(works.work(), built, "nothing is built or sent again");
 
     // Changing the version of a component that is in no image builds nothing either.
     for (from, to) in [
-        (
-            "kubernetes_version = \"1.31.4\"",
-            "kubernetes_version = \"1.32.0\"",
-        ),
-        (
-            "cilium_version     = \"1.18.4\"",
-            "cilium_version     = \"1.18.5\"",
-        ),
+        ("kubernetes_version = \"1.31.4\"", "kubernetes_version = \"1.32.0\""),
+        ("cilium_version     = \"1.18.4\"", "cilium_version     = \"1.18.5\""),
     ] {
         tree.edit("common/versions.hcl", from, to)?;
         tree.all("artifacts", &["apply", "-no-color"])?.expect_ok();
@@ -170,20 +140,13 @@ fn another_version_is_built_beside_the_one_that_clusters_use() -> Outcome {
     works.expect_no_change()?;
     let after = works.proxmox.files();
     assert_eq!(after.len(), 2, "{after:?}");
-    assert!(
-        before.is_subset(&after),
-        "machines boot from the old one still"
-    );
+    assert!(before.is_subset(&after), "machines boot from the old one still");
     assert_eq!(works.output("registry", "talos_version")?, "v1.12.0");
     let name = works.output("registry", "talos_image_file_name")?;
-    assert!(
-        name.as_str().is_some_and(|name| name.contains("v1.12.0")),
-        "{name}"
-    );
+    assert!(name.as_str().is_some_and(|name| name.contains("v1.12.0")), "{name}");
 
     // Destroying the units removes the artifacts.
-    tree.all("artifacts", &["destroy", "-no-color"])?
-        .expect_ok();
+    tree.all("artifacts", &["destroy", "-no-color"])?.expect_ok();
     let left = works.proxmox.files();
     assert!(left.is_empty(), "{left:?}");
     Ok(())
@@ -205,11 +168,7 @@ fn two_machines_at_once_leave_one_image() -> Outcome {
         });
         let both_ask = until("both ask for the image", || {
             let requests = front.requests();
-            requests
-                .iter()
-                .filter(|line| line.contains("/image/"))
-                .count()
-                == 2
+            requests.iter().filter(|line| line.contains("/image/")).count() == 2
         });
         front.release();
         let applies = applies.map(|apply| apply.join().expect("an apply does not panic"));
@@ -220,9 +179,7 @@ fn two_machines_at_once_leave_one_image() -> Outcome {
         apply?.expect_ok();
     }
     let images = front.builds();
-    let images = images
-        .iter()
-        .filter(|build| build.contains("nocloud-amd64"));
+    let images = images.iter().filter(|build| build.contains("nocloud-amd64"));
     assert_eq!(images.count(), 1, "the factory builds it once");
     assert_eq!(works.proxmox.files().len(), 1);
     for tree in [&works.tree, &other] {

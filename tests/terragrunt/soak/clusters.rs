@@ -28,10 +28,7 @@ pub(crate) fn copy(tree: &Tree) -> Outcome {
 
 /// The copied directory alone.
 fn copy_directory(tree: &Tree) -> Outcome {
-    let (old, new) = (
-        tree.live("clusters/cluster-103"),
-        tree.live("clusters/cluster-104"),
-    );
+    let (old, new) = (tree.live("clusters/cluster-103"), tree.live("clusters/cluster-104"));
     let copied = Command::new("cp").arg("-r").arg(&old).arg(&new).status()?;
     assert!(copied.success());
     Ok(())
@@ -42,13 +39,9 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     // Copies as a user would, in a tree where the old cluster was applied, including all leftovers.
-    tree.all("clusters/cluster-103", &["plan", "-no-color"])?
+    tree.all("clusters/cluster-103", &["plan", "-no-color"])?.expect_ok();
+    tree.terragrunt("clusters/cluster-103/config", &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
-    tree.terragrunt(
-        "clusters/cluster-103/config",
-        &["apply", "-auto-approve", "-no-color"],
-    )?
-    .expect_ok();
     copy(&tree)?;
     let shared = |unit: &str| fs::read(tree.state(&format!("artifacts/{unit}")));
     let before = (shared("images")?, shared("registry")?);
@@ -57,22 +50,12 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     plan.expect_output("Run Summary 3 units");
     plan.expect_output("0 to change, 0 to destroy");
     plan.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
-    for address in [
-        "fd00:104::11/64",
-        "10.0.104.21/24",
-        "vnet104",
-        "cerescp01",
-        "cereswk03",
-    ] {
+    for address in ["fd00:104::11/64", "10.0.104.21/24", "vnet104", "cerescp01", "cereswk03"] {
         plan.expect_output(address);
     }
     for other in ["terra", "fd00:103", "vnet103"] {
         assert!(
-            !plan
-                .text
-                .replace("terraform", "")
-                .replace("terragrunt", "")
-                .contains(other),
+            !plan.text.replace("terraform", "").replace("terragrunt", "").contains(other),
             "{other}: {plan}"
         );
     }
@@ -83,8 +66,7 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     networks.expect_output("id = \"vnet104\" + tag = 10104 + zone = \"talos\"");
     networks.expect_output("name = \"talos-104\"");
     let config = "clusters/cluster-104/config";
-    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     let secrets = |unit: &str| tree.json(unit, &["output", "-json", "client_configuration"]);
     assert_ne!(
         secrets(config)?,
@@ -97,8 +79,8 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
 /// What a plan reports about values that clusters 103 and 104 share.
 fn collision(shared: &str) -> String {
     format!(
-        "clusters/cluster-103 and clusters/cluster-104 both have {shared}. These settings must be unique. \
-         Change them in the cluster.hcl of one of the two clusters."
+        "clusters/cluster-103 and clusters/cluster-104 both have {shared}. These settings must be \
+         unique. Change them in the cluster.hcl of one of the two clusters."
     )
 }
 
@@ -108,7 +90,8 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     tree.pretend_artifacts()?;
     copy_directory(&tree)?;
     let all = collision(
-        "cluster_id = 103, cluster_name = terra, network.bridge_mesh = vnet103, network.vlan_public = 103",
+        "cluster_id = 103, cluster_name = terra, network.bridge_mesh = vnet103, \
+         network.vlan_public = 103",
     );
     // The other clusters are unaffected.
     let plan = tree.all("clusters", &["plan", "-no-color"])?;
@@ -129,11 +112,7 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     refused(&tree, unit, &["apply", "-auto-approve", "-no-color"], &all)?;
     assert!(!tree.state(unit).exists());
     // A cluster that was created anyway can still be destroyed.
-    tree.all(
-        "clusters/cluster-104",
-        &["destroy", "-auto-approve", "-no-color"],
-    )?
-    .expect_ok();
+    tree.all("clusters/cluster-104", &["destroy", "-auto-approve", "-no-color"])?.expect_ok();
 
     let left = [
         "cluster_id = 103, network.bridge_mesh = vnet103, network.vlan_public = 103",
@@ -210,18 +189,19 @@ fn machines_and_configurations_are_of_one_version() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     let unit = "clusters/cluster-101/config";
-    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
-    assert_eq!(
-        tree.json(unit, &["output", "-json", "talos_version"])?,
-        "v1.11.5"
-    );
+    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
+    assert_eq!(tree.json(unit, &["output", "-json", "talos_version"])?, "v1.11.5");
     let plan = tree.terragrunt("clusters/cluster-101/compute", &["plan", "-no-color"])?;
     plan.expect_output("talos_version = \"v1.11.5\"");
-    // The images are newer than what was distributed: a machine would boot one version and install another.
+    // The images are newer than what was distributed: a machine would boot one version and install
+    // another.
     tree.pretend(
         "artifacts/images",
-        &serde_json::json!({"installer_image": "example.test/x:v1.12.0", "talos_image_id": "x", "talos_version": "v1.12.0"}),
+        &serde_json::json!({
+            "installer_image": "example.test/x:v1.12.0",
+            "talos_image_id": "x",
+            "talos_version": "v1.12.0"
+        }),
     )?;
     let plan = tree.terragrunt(unit, &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
@@ -237,8 +217,7 @@ fn a_new_version_waits_for_each_cluster() -> Outcome {
     tree.pretend_artifacts()?;
     let unit = "clusters/cluster-101/config";
     let plan = || tree.terragrunt(unit, &["plan", "-detailed-exitcode", "-no-color"]);
-    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     tree.edit(
         "common/versions.hcl",
         "talos_version      = \"v1.11.5\"",
@@ -248,24 +227,14 @@ fn a_new_version_waits_for_each_cluster() -> Outcome {
     assert_eq!(before.code, 0, "nothing is built yet: {before}");
     tree.pretend_artifacts_of("v1.12.0")?;
     let after = plan()?;
-    assert_eq!(
-        after.code, 2,
-        "the plan shows what an apply would change: {after}"
-    );
+    assert_eq!(after.code, 2, "the plan shows what an apply would change: {after}");
     after.expect_output(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
-    assert!(
-        !after.text.contains("must be replaced"),
-        "the secrets of the cluster stay: {after}"
-    );
+    assert!(!after.text.contains("must be replaced"), "the secrets of the cluster stay: {after}");
     let pin = format!(
-        "artifact_overrides = {{\n installer_image = \"{SHARED_INSTALLER}\"\n talos_version = \"v1.11.5\"\n \
-         kubernetes_version = \"1.31.4\"\n}}"
+        "artifact_overrides = {{\n installer_image = \"{SHARED_INSTALLER}\"\n talos_version = \
+         \"v1.11.5\"\n kubernetes_version = \"1.31.4\"\n}}"
     );
-    tree.edit(
-        "clusters/cluster-101/cluster.hcl",
-        "artifact_overrides = {}",
-        &pin,
-    )?;
+    tree.edit("clusters/cluster-101/cluster.hcl", "artifact_overrides = {}", &pin)?;
     let pinned = plan()?;
     assert_eq!(pinned.code, 0, "pinned to what it runs: {pinned}");
     Ok(())
@@ -277,8 +246,7 @@ fn staging_goes_first() -> Outcome {
     tree.pretend_artifacts()?;
     let config = |id: &str| format!("clusters/cluster-{id}/config");
     for id in ["101", "102"] {
-        tree.terragrunt(&config(id), &["apply", "-auto-approve", "-no-color"])?
-            .expect_ok();
+        tree.terragrunt(&config(id), &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     }
     let commands = |id: &str| tree.json(&config(id), &["output", "-json", "upgrade_commands"]);
     let before = commands("101")?;
@@ -289,8 +257,8 @@ fn staging_goes_first() -> Outcome {
         "clusters/cluster-101/cluster.hcl",
         "artifact_overrides = {}",
         &format!(
-            "artifact_overrides = {{\n installer_image = {installer}\n talos_version = \"v1.11.5\"\n \
-             kubernetes_version = \"1.31.4\"\n}}"
+            "artifact_overrides = {{\n installer_image = {installer}\n talos_version = \
+             \"v1.11.5\"\n kubernetes_version = \"1.31.4\"\n}}"
         ),
     )?;
     tree.edit(
@@ -303,22 +271,15 @@ fn staging_goes_first() -> Outcome {
     let plan = tree.all("clusters/cluster-102", &["plan", "-no-color"])?;
     plan.expect_ok();
     plan.expect_output(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
-    tree.terragrunt(&config("102"), &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(&config("102"), &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     let upgrade = commands("102")?;
     let upgrade = upgrade.as_array().ok_or("a list")?;
     assert_eq!(upgrade.len(), 7, "six nodes, then Kubernetes: {upgrade:?}");
     let image = SHARED_INSTALLER.replace("v1.11.5", "v1.12.0");
     for (command, node) in upgrade.iter().zip([11, 12, 13, 21, 22, 23]) {
-        assert_eq!(
-            command,
-            &format!("talosctl upgrade --nodes fd00:102::{node} --image {image}")
-        );
+        assert_eq!(command, &format!("talosctl upgrade --nodes fd00:102::{node} --image {image}"));
     }
-    assert_eq!(
-        upgrade[6],
-        "talosctl upgrade-k8s --nodes fd00:102::11 --to 1.31.4"
-    );
+    assert_eq!(upgrade[6], "talosctl upgrade-k8s --nodes fd00:102::11 --to 1.31.4");
 
     // Production keeps its version, in the same tree.
     let detailed = &["plan", "-detailed-exitcode", "-no-color"];

@@ -1,4 +1,5 @@
-//! Credentials come from the environment or from a file encrypted with SOPS, and are written nowhere.
+//! Credentials come from the environment or from a file encrypted with SOPS, and are written
+//! nowhere.
 
 use std::{fs, path::Path};
 
@@ -19,10 +20,7 @@ fn an_encrypted_file_is_enough() -> Outcome {
     plan.expect_output("Unable to create Proxmox VE API credentials");
 
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("terragrunt/sops");
-    fs::copy(
-        fixtures.join("credentials.sops.yaml"),
-        tree.live("common/credentials.sops.yaml"),
-    )?;
+    fs::copy(fixtures.join("credentials.sops.yaml"), tree.live("common/credentials.sops.yaml"))?;
     let plan = tree.terragrunt(UNIT, &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "it is unreadable without the key: {plan}");
 
@@ -36,9 +34,7 @@ fn an_encrypted_file_is_enough() -> Outcome {
     assert!(saved.is_file());
     for file in files(&tree.live(""))? {
         let content = fs::read(tree.live(&file))?;
-        let is_there = content
-            .windows(TOKEN.len())
-            .any(|part| part == TOKEN.as_bytes());
+        let is_there = content.windows(TOKEN.len()).any(|part| part == TOKEN.as_bytes());
         assert!(!is_there, "the token is in {file}");
     }
     Ok(())

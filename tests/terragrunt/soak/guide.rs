@@ -60,9 +60,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let state = bucket.path("artifacts/images/terraform.tfstate");
     assert!(fs::read_to_string(&state)?.contains("talos_artifact"));
     assert!(
-        !bucket
-            .path("artifacts/images/terraform.tfstate.tflock")
-            .exists(),
+        !bucket.path("artifacts/images/terraform.tfstate.tflock").exists(),
         "the lock is given back"
     );
     let file = works.output("registry", "talos_image_file_ids")?["pve01"].clone();
@@ -93,36 +91,21 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
 fn inhabit(proxmox: &Server) -> Result<(), Box<dyn Error + Send + Sync>> {
     let firewall = "/cluster/firewall";
     for (method, path, parameters) in [
-        (
-            "PUT",
-            "/options",
-            &[("enable", "1"), ("policy_in", "ACCEPT")][..],
-        ),
-        (
-            "POST",
-            "/ipset",
-            &[("name", "office"), ("comment", "3rd floor")],
-        ),
+        ("PUT", "/options", &[("enable", "1"), ("policy_in", "ACCEPT")][..]),
+        ("POST", "/ipset", &[("name", "office"), ("comment", "3rd floor")]),
         ("POST", "/ipset/office", &[("cidr", "192.0.2.0/24")]),
         ("POST", "/groups", &[("group", "web")]),
         (
             "POST",
             "/groups/web",
-            &[
-                ("action", "ACCEPT"),
-                ("type", "in"),
-                ("source", "+office"),
-                ("enable", "1"),
-            ],
+            &[("action", "ACCEPT"), ("type", "in"), ("source", "+office"), ("enable", "1")],
         ),
     ] {
         proxmox.pvesh(method, &format!("{firewall}{path}"), parameters)?;
     }
-    for (content, name) in [
-        ("iso", "debian-13.iso"),
-        ("iso", "talos-v1.9.0-by-hand.iso"),
-        ("vztmpl", "alpine.tar.gz"),
-    ] {
+    for (content, name) in
+        [("iso", "debian-13.iso"), ("iso", "talos-v1.9.0-by-hand.iso"), ("vztmpl", "alpine.tar.gz")]
+    {
         proxmox.put("pve01", "resources", content, name, name.as_bytes())?;
     }
     Ok(())
@@ -136,15 +119,10 @@ fn a_site_keeps_unmanaged_objects() -> Outcome {
     inhabit(&works.proxmox).map_err(|error| error.to_string())?;
     let there = || (works.proxmox.firewall(), works.proxmox.files());
     let before = there();
-    let run = works
-        .tree
-        .shell("", &page::code(GUIDE, "## 4. ", "shell")?[0])?;
+    let run = works.tree.shell("", &page::code(GUIDE, "## 4. ", "shell")?[0])?;
     run.expect_ok();
     assert_eq!(works.proxmox.sdn()["vnets"]["vnet101"]["zone"], "talos");
-    works
-        .tree
-        .shell("", &page::code(GUIDE, "## 5. ", "shell")?[0])?
-        .expect_ok();
+    works.tree.shell("", &page::code(GUIDE, "## 5. ", "shell")?[0])?.expect_ok();
 
     let (firewall, files) = there();
     assert_eq!(firewall["options"], before.0["options"]);
@@ -164,10 +142,7 @@ fn a_site_keeps_unmanaged_objects() -> Outcome {
 
 /// Removes an image out of band, and returns its name.
 fn remove_image(proxmox: &Server, file_id: &Json) -> Result<String, Box<dyn Error>> {
-    let (_, name) = file_id
-        .as_str()
-        .and_then(|id| id.rsplit_once('/'))
-        .ok_or("an id of a file")?;
+    let (_, name) = file_id.as_str().and_then(|id| id.rsplit_once('/')).ok_or("an id of a file")?;
     fs::remove_file(proxmox.path("pve01", "resources", "iso", name))?;
     Ok(name.to_owned())
 }
@@ -186,13 +161,8 @@ fn the_command_in_the_guide_creates_the_bucket() -> Outcome {
     assert!(bucket.path("").is_dir());
     let _proxmox = tree.start_proxmox()?;
     let unit = "common/0-sdn-setup";
-    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
-    assert!(
-        bucket
-            .path("common/0-sdn-setup/terraform.tfstate")
-            .is_file()
-    );
+    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
+    assert!(bucket.path("common/0-sdn-setup/terraform.tfstate").is_file());
     Ok(())
 }
 
@@ -202,8 +172,7 @@ fn state_moves_into_a_bucket() -> Outcome {
     let mut tree = Tree::new()?;
     let _proxmox = tree.start_proxmox()?;
     let unit = "common/0-sdn-setup";
-    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     tree.keep_state_in(&bucket);
     let readme = fs::read_to_string(tree.live("README.md"))?;
     let command = readme
@@ -213,9 +182,6 @@ fn state_moves_into_a_bucket() -> Outcome {
     tree.shell("common", command)?.expect_ok();
     let plan = tree.terragrunt(unit, &["plan", "-detailed-exitcode", "-no-color"])?;
     assert_eq!(plan.code, 0, "{plan}");
-    assert_eq!(
-        files(&bucket.path("common"))?,
-        ["0-sdn-setup/terraform.tfstate"]
-    );
+    assert_eq!(files(&bucket.path("common"))?, ["0-sdn-setup/terraform.tfstate"]);
     Ok(())
 }

@@ -28,9 +28,7 @@ struct Shop {
 impl Shop {
     fn new() -> Result<Self, Box<dyn Error>> {
         let mut works = Works::new()?;
-        let registry = works
-            .runtime
-            .block_on(RegistryServer::start(Options::default()));
+        let registry = works.runtime.block_on(RegistryServer::start(Options::default()));
         let name = format!("extension-{}", std::process::id());
         let hosts = vec![build_host::spec(Release::Bookworm)];
         let lab = Lab::up(&Home::open()?, &Spec::ephemeral(&name, hosts))?;
@@ -64,11 +62,7 @@ impl Shop {
             "build_extension      = false",
             "build_extension      = true",
         )?;
-        Ok(Self {
-            works,
-            lab,
-            registry,
-        })
+        Ok(Self { works, lab, registry })
     }
 
     fn host(&self) -> &Host {
@@ -90,29 +84,21 @@ impl Shop {
             let text = fs::read_to_string(context.join(&file))?;
             build_host::write(host, &format!("/srv/context/{file}"), &text)?;
         }
-        for image in [
-            "docker.io/library/alpine:3.22",
-            "quay.io/frrouting/frr:10.4.1",
-        ] {
+        for image in ["docker.io/library/alpine:3.22", "quay.io/frrouting/frr:10.4.1"] {
             host.root_text(&["podman", "tag", build_host::IMAGE, image])?;
         }
         let mut build = vec!["env", "BUILDAH_ISOLATION=chroot", "podman"];
         build.extend(reported.split(' '));
         *build.last_mut().ok_or("a context")? = "/srv/context";
         host.root_text(&build)?;
-        let tag = reported
-            .split(' ')
-            .skip_while(|word| *word != "--tag")
-            .nth(1);
+        let tag = reported.split(' ').skip_while(|word| *word != "--tag").nth(1);
         let inspect = "cd \"$(podman image mount \"$1\")\"\nfind . -maxdepth 1\ncat manifest.yaml\n\
-                    find rootfs/usr/local -maxdepth 4\ntest -x rootfs/usr/local/lib/containers/frr/start";
+                       find rootfs/usr/local -maxdepth 4\n\
+                       test -x rootfs/usr/local/lib/containers/frr/start";
         let found = host.root_text(&["sh", "-ceu", inspect, "sh", tag.ok_or("a tag")?])?;
         host.root_text(&["podman", "image", "umount", "--all"])?;
         // Talos accepts nothing else at the top level, and only certain paths below it.
-        let top: BTreeSet<_> = found
-            .lines()
-            .take_while(|line| line.starts_with('.'))
-            .collect();
+        let top: BTreeSet<_> = found.lines().take_while(|line| line.starts_with('.')).collect();
         assert_eq!(top, BTreeSet::from([".", "./manifest.yaml", "./rootfs"]));
         for line in [
             "  version: \"1.0.18\"",
@@ -129,15 +115,10 @@ impl Shop {
     /// exist.
     fn expect_image_by_hand(&self) -> Outcome {
         let readme = fs::read_to_string(self.works.tree.live("artifacts/README.md"))?;
-        let by_hand = readme
-            .split_once("To build an image manually")
-            .ok_or("a recipe")?
-            .1;
+        let by_hand = readme.split_once("To build an image manually").ok_or("a recipe")?.1;
         let recipe = by_hand.split("```").nth(1).ok_or("commands")?;
         let (builds, rest) = recipe.split_once("crane push").ok_or("a push")?;
-        let builds = builds
-            .trim_start_matches("shell")
-            .replace("docker ", "podman ");
+        let builds = builds.trim_start_matches("shell").replace("docker ", "podman ");
         assert_eq!(builds.matches("podman run").count(), 2, "{recipe}");
         let host = self.host();
         let image = IMAGER.replace("v1.11.5", "v1.12.0");
@@ -181,9 +162,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let mut shop = Shop::new()?;
     let log = shop.works.tree.live("provider.log");
     shop.works.tree.set("TF_LOG_PROVIDER", "debug");
-    shop.works
-        .tree
-        .set("TF_LOG_PATH", &log.display().to_string());
+    shop.works.tree.set("TF_LOG_PATH", &log.display().to_string());
     let tree = &shop.works.tree;
 
     // Everything can be planned before anything is created.
@@ -192,18 +171,12 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     plan.expect_output("Succeeded 3");
     let repository = format!("{}/talos-frr-extension:v1.0.18-", shop.registry.host());
     plan.expect_output(&repository);
-    for step in [
-        "build the ISO for nocloud",
-        "build the installer for metal",
-        "upload resources:iso/",
-    ] {
+    for step in
+        ["build the ISO for nocloud", "build the installer for metal", "upload resources:iso/"]
+    {
         plan.expect_output(step);
     }
-    assert_eq!(
-        shop.reported(),
-        Vec::<String>::new(),
-        "a plan makes nothing"
-    );
+    assert_eq!(shop.reported(), Vec::<String>::new(), "a plan makes nothing");
 
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
@@ -216,8 +189,8 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let build = reported[0].strip_suffix("/context").ok_or("a context")?;
     assert!(
         build.starts_with(&format!(
-            "build --platform linux/amd64 --build-arg VERSION=1.0.18 --build-arg FRR_IMAGE=quay.io/frrouting/frr:10.4.1 \
-             --tag {extension} /"
+            "build --platform linux/amd64 --build-arg VERSION=1.0.18 --build-arg \
+             FRR_IMAGE=quay.io/frrouting/frr:10.4.1 --tag {extension} /"
         )),
         "{build}"
     );
@@ -230,10 +203,9 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let log = fs::read_to_string(&log)?;
     let mut extensions = extensions(tree)?;
     extensions.push(extension.clone());
-    for (file, platform) in [
-        ("nocloud-amd64.iso", "platform: nocloud"),
-        ("installer-amd64.tar", "platform: metal"),
-    ] {
+    for (file, platform) in
+        [("nocloud-amd64.iso", "platform: nocloud"), ("installer-amd64.tar", "platform: metal")]
+    {
         let printed = printed(&log, file);
         assert_eq!(pulled(&printed), extensions, "{printed:?}");
         assert!(printed.iter().any(|line| line == platform), "{printed:?}");
@@ -256,8 +228,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
 
     // The installer of the clusters includes BGP.
     let config = "clusters/cluster-103/config";
-    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     let configurations = tree.json(config, &["output", "-json", "machine_configurations"])?;
     let worker = configurations["terrawk01"].as_str().ok_or("a text")?;
     assert!(worker.contains("router bgp 4210103021"), "{worker}");
@@ -267,11 +238,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let daemons = tree.module("talos-extension/context/daemons");
     let text = fs::read_to_string(&daemons)?;
     fs::write(&daemons, text.replace("bfdd=yes", "bfdd=no"))?;
-    tree.terragrunt(
-        "artifacts/extension",
-        &["apply", "-auto-approve", "-no-color"],
-    )?
-    .expect_ok();
+    tree.terragrunt("artifacts/extension", &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     let newer = shop.works.output("extension", "extension_image")?;
     assert_ne!(newer, extension);
     assert_eq!(shop.reported().len(), 4, "one more build, one more push");

@@ -10,10 +10,8 @@ use crate::tree::{Tree, files};
 fn check(name: &str) -> Outcome {
     let tree = Tree::new()?;
     let directory = tree.module(name);
-    let own: Vec<_> = files(&directory)?
-        .into_iter()
-        .filter(|file| file.ends_with(".tftest.hcl"))
-        .collect();
+    let own: Vec<_> =
+        files(&directory)?.into_iter().filter(|file| file.ends_with(".tftest.hcl")).collect();
     assert_ne!(own, Vec::<String>::new(), "{name} has no tests");
     tree.tofu(&directory, &["init", "-no-color"])?.expect_ok();
     let run = tree.tofu(&directory, &["test", "-no-color"])?;

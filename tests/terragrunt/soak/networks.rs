@@ -61,8 +61,7 @@ fn every_change_of_the_vnets_takes_effect() -> Outcome {
     assert_eq!(vnets(&proxmox), all[..4]);
     expect_no_change(&tree)?;
 
-    tree.terragrunt(SDN, &["destroy", "-auto-approve"])?
-        .expect_ok();
+    tree.terragrunt(SDN, &["destroy", "-auto-approve"])?.expect_ok();
     assert_eq!(proxmox.sdn(), json!({"zones": {}, "vnets": {}}));
     Ok(())
 }
@@ -92,11 +91,7 @@ fn networks_that_were_created_manually_are_imported() -> Outcome {
     for flag in ["disable-arp-nd-suppression", "exitnodes-local-routing"] {
         before["zones"]["talos"][flag] = json!(0);
     }
-    let commands = page::code(
-        "docs/guides/talos-clusters.md",
-        "### Existing VNets",
-        "shell",
-    )?;
+    let commands = page::code("docs/guides/talos-clusters.md", "### Existing VNets", "shell")?;
     tree.shell("", &commands.concat())?.expect_ok();
     tree.terragrunt(SDN, APPLY)?.expect_ok();
     assert_eq!(proxmox.sdn(), before);
@@ -119,15 +114,11 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     let mut tree = Tree::new()?;
     let proxmox = tree.start_proxmox()?;
     for unit in ["common/0-sdn-setup", "common/1-firewall"] {
-        tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-            .expect_ok();
+        tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     }
     let firewall = proxmox.firewall();
     assert_eq!(firewall["options"], json!({}), "it is left as it was");
-    assert_eq!(
-        firewall["sets"]["talos-admin"],
-        json!(["10.0.0.0/24", "fd00::/64"])
-    );
+    assert_eq!(firewall["sets"]["talos-admin"], json!(["10.0.0.0/24", "fd00::/64"]));
     for id in [100, 101, 102, 103] {
         let name = format!("talos-{id}");
         assert_eq!(
@@ -143,13 +134,7 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
             .ok_or("rules in their order")?
             .iter()
             .map(|rule| {
-                json!([
-                    rule["action"],
-                    rule["type"],
-                    rule["enable"],
-                    rule["source"],
-                    rule["dport"]
-                ])
+                json!([rule["action"], rule["type"], rule["enable"], rule["source"], rule["dport"]])
             })
             .collect();
         assert_eq!(
@@ -167,21 +152,11 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     // Once enabled, the firewall stays on, even after a destroy or in a tree that does not request
     // it.
     let (off, on) = ("firewall_enabled = false", "firewall_enabled = true");
-    let apply = || {
-        tree.terragrunt(
-            "common/1-firewall",
-            &["apply", "-auto-approve", "-no-color"],
-        )
-    };
+    let apply = || tree.terragrunt("common/1-firewall", &["apply", "-auto-approve", "-no-color"]);
     tree.edit("common/proxmox.hcl", off, on)?;
     apply()?.expect_ok();
     let rules = proxmox.firewall()["rules"].to_string();
-    assert!(
-        ["Ceph", "BGP", "VXLAN"]
-            .iter()
-            .all(|name| rules.contains(name)),
-        "{rules}"
-    );
+    assert!(["Ceph", "BGP", "VXLAN"].iter().all(|name| rules.contains(name)), "{rules}");
     let management = &proxmox.firewall()["sets"]["management"];
     assert_eq!(*management, json!(["10.0.0.0/24", "fd00::/64"]));
     assert!(rules.contains("fd00:256::/32"), "{rules}");
@@ -201,9 +176,6 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     tree.all("common", &["destroy", "-no-color"])?.expect_ok();
     let firewall = proxmox.firewall();
     assert_eq!(firewall["options"], options);
-    assert_eq!(
-        (&firewall["sets"], &firewall["groups"]),
-        (&json!({}), &json!({}))
-    );
+    assert_eq!((&firewall["sets"], &firewall["groups"]), (&json!({}), &json!({})));
     Ok(())
 }

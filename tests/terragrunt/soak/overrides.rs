@@ -15,18 +15,14 @@ const OWN_INSTALLER: &str = "registry.example.org/infra/talos-frr-installer:v1.1
 fn overridden(overrides: &str) -> Result<Tree, Box<dyn std::error::Error>> {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
-    tree.edit(
-        &format!("{STAGING}/cluster.hcl"),
-        "artifact_overrides = {}",
-        overrides,
-    )?;
+    tree.edit(&format!("{STAGING}/cluster.hcl"), "artifact_overrides = {}", overrides)?;
     Ok(tree)
 }
 
 fn complete() -> String {
     format!(
-        "artifact_overrides = {{\n installer_image = \"{OWN_INSTALLER}\"\n iso_file_id = \"{OWN_ISO}\"\n \
-         talos_version = \"v1.12.0\"\n kubernetes_version = \"v1.32.0\"\n}}"
+        "artifact_overrides = {{\n installer_image = \"{OWN_INSTALLER}\"\n iso_file_id = \
+         \"{OWN_ISO}\"\n talos_version = \"v1.12.0\"\n kubernetes_version = \"v1.32.0\"\n}}"
     )
 }
 
@@ -60,10 +56,7 @@ fn a_complete_override_needs_no_shared_artifact() -> Outcome {
     fs::remove_dir_all(tree.live("artifacts"))?;
     fs::remove_dir_all(tree.live(".state"))?;
     assert_eq!(dependencies(&tree, "compute")?, [NETWORKS]);
-    assert_eq!(
-        dependencies(&tree, "config")?,
-        [format!("{STAGING}/compute")]
-    );
+    assert_eq!(dependencies(&tree, "config")?, [format!("{STAGING}/compute")]);
     let compute = plan(&tree, "compute")?;
     compute.expect_ok();
     compute.expect_output(&format!("file_id = \"{OWN_ISO}\""));
@@ -73,10 +66,7 @@ fn a_complete_override_needs_no_shared_artifact() -> Outcome {
     config.expect_ok();
     config.expect_output(&format!("installer_image = \"{OWN_INSTALLER}\""));
     for run in [compute, config] {
-        assert!(
-            !run.text.contains("mock-") && !run.text.contains("v1.11.5"),
-            "{run}"
-        );
+        assert!(!run.text.contains("mock-") && !run.text.contains("v1.11.5"), "{run}");
     }
     Ok(())
 }
@@ -117,18 +107,13 @@ fn absent_empty_and_null_are_the_shared_artifacts() -> Outcome {
 #[test]
 fn an_old_installer_pins_a_cluster() -> Outcome {
     let tree = overridden(
-        "artifact_overrides = { installer_image = \"example.test/installer:v1.10.8\", talos_version = \"v1.10.8\", kubernetes_version = \"1.31.4\" }",
+        "artifact_overrides = { installer_image = \"example.test/installer:v1.10.8\", \
+         talos_version = \"v1.10.8\", kubernetes_version = \"1.31.4\" }",
     )?;
-    assert_eq!(
-        dependencies(&tree, "compute")?,
-        ["artifacts/registry", NETWORKS]
-    );
+    assert_eq!(dependencies(&tree, "compute")?, ["artifacts/registry", NETWORKS]);
     assert_eq!(
         dependencies(&tree, "config")?,
-        [
-            "artifacts/registry".to_owned(),
-            format!("{STAGING}/compute")
-        ]
+        ["artifacts/registry".to_owned(), format!("{STAGING}/compute")]
     );
     let run = tree.all(STAGING, &["plan", "-no-color"])?;
     run.expect_ok();
@@ -149,19 +134,11 @@ fn an_installer_alone_gives_the_talos_version() -> Outcome {
     config.expect_output("boot an image of Talos v1.11.5 to install v1.12.0");
 
     let file = format!("{STAGING}/cluster.hcl");
-    tree.edit(
-        &file,
-        &alone,
-        &format!("{alone}, iso_file_id = \"{OWN_ISO}\""),
-    )?;
+    tree.edit(&file, &alone, &format!("{alone}, iso_file_id = \"{OWN_ISO}\""))?;
     let with_iso = plan(&tree, "config")?;
     with_iso.expect_output("talos_version = \"v1.12.0\"");
     assert!(!with_iso.text.contains("boot an image"), "{with_iso}");
-    tree.edit(
-        &file,
-        &alone,
-        &format!("{alone}, talos_version = \"v1.12.1\""),
-    )?;
+    tree.edit(&file, &alone, &format!("{alone}, talos_version = \"v1.12.1\""))?;
     plan(&tree, "config")?.expect_output("talos_version = \"v1.12.1\"");
     Ok(())
 }
@@ -211,14 +188,8 @@ fn an_inconsistent_override_is_refused_with_an_explanation() -> Outcome {
             "{ installer_image = \"example.test:5000/x:latest\" }",
             "does not start with a Talos version",
         ),
-        (
-            "{ talos_version = \"v1.12.0\" }",
-            "so the shared installer would install v1.11.5",
-        ),
-        (
-            "{ iso_id = \"resources:iso/x.iso\" }",
-            "has unknown keys: iso_id",
-        ),
+        ("{ talos_version = \"v1.12.0\" }", "so the shared installer would install v1.11.5"),
+        ("{ iso_id = \"resources:iso/x.iso\" }", "has unknown keys: iso_id"),
     ] {
         let half = format!("artifact_overrides = {overrides}");
         tree.edit(&file, &written, &half)?;
@@ -229,10 +200,8 @@ fn an_inconsistent_override_is_refused_with_an_explanation() -> Outcome {
             run.expect_output(sentence);
         }
     }
-    let apply = tree.terragrunt(
-        &format!("{STAGING}/config"),
-        &["apply", "-auto-approve", "-no-color"],
-    )?;
+    let apply =
+        tree.terragrunt(&format!("{STAGING}/config"), &["apply", "-auto-approve", "-no-color"])?;
     assert_ne!(apply.code, 0, "{apply}");
     assert!(!tree.state(&format!("{STAGING}/config")).exists());
     Ok(())

@@ -28,10 +28,7 @@ fn clusters_plan_before_anything_exists() -> Outcome {
     plan.expect_output("mock-talos-image.iso");
     plan.expect_output("terraform_data.mock");
     // Nothing exists, and nothing blocks a destroy.
-    expect_units(
-        &tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?,
-        9,
-    );
+    expect_units(&tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?, 9);
     Ok(())
 }
 
@@ -74,8 +71,7 @@ fn a_cluster_can_be_destroyed_after_its_images_are_deleted() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     let unit = "clusters/cluster-103/config";
-    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     fs::remove_dir_all(tree.live(".state/artifacts"))?;
     let destroy = tree.all("clusters/cluster-103", &["destroy", "-no-color"])?;
     expect_units(&destroy, 3);
@@ -122,8 +118,7 @@ fn a_saved_plan_with_mocks_cannot_be_applied() -> Outcome {
     let tree = Tree::new()?;
     let unit = "clusters/cluster-101/config";
     let saved = tree.live("saved").display().to_string();
-    tree.terragrunt(unit, &["plan", "-no-color", &format!("-out={saved}")])?
-        .expect_ok();
+    tree.terragrunt(unit, &["plan", "-no-color", &format!("-out={saved}")])?.expect_ok();
     // The artifacts have been built in the meantime.
     tree.pretend_artifacts()?;
     let apply = tree.terragrunt(unit, &["apply", "-no-color", &saved])?;

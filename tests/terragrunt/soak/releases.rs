@@ -40,11 +40,7 @@ fn the_networks_firewall_and_machine_configurations_of_0_3_0_do_not_change() -> 
     const CONFIG: &str = "clusters/cluster-103/config";
     let mut tree = Tree::of_release("0.3.0")?;
     let _proxmox = tree.start_proxmox()?;
-    tree.edit(
-        "common/proxmox.hcl",
-        "firewall_enabled = false",
-        "firewall_enabled = true",
-    )?;
+    tree.edit("common/proxmox.hcl", "firewall_enabled = false", "firewall_enabled = true")?;
     tree.pretend_artifacts()?;
     tree.all("common", &["apply", "-no-color"])?.expect_ok();
     let apply = || tree.terragrunt(CONFIG, &["apply", "-auto-approve", "-no-color"]);

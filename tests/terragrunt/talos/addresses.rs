@@ -1,4 +1,5 @@
-//! The addresses of etcd and the kubelet are fixed when a cluster is created, and so is BGP unless the cluster sets it.
+//! The addresses of etcd and the kubelet are fixed when a cluster is created, and so is BGP unless
+//! the cluster sets it.
 
 use std::{error::Error, fs};
 
@@ -20,14 +21,8 @@ fn tree() -> Result<Tree, Box<dyn Error>> {
 #[track_caller]
 fn expect_subnets(nodes: &Json, subnets: &[&str]) {
     let machine = &nodes["lunacp01"][0];
-    assert_eq!(
-        machine["cluster"]["etcd"]["advertisedSubnets"],
-        json!(subnets)
-    );
-    assert_eq!(
-        machine["machine"]["kubelet"]["nodeIP"]["validSubnets"],
-        json!(subnets)
-    );
+    assert_eq!(machine["cluster"]["etcd"]["advertisedSubnets"], json!(subnets));
+    assert_eq!(machine["machine"]["kubelet"]["nodeIP"]["validSubnets"], json!(subnets));
 }
 
 fn frr_conf(nodes: &Json) -> &str {
@@ -52,7 +47,8 @@ fn no_shared_setting_readdresses_an_existing_cluster() -> Outcome {
     let shared = "# nameservers = [\"10.0.0.53\"]";
     for setting in [
         "network = { ipv6 = false }",
-        "controlplane_patches = [yamlencode({ cluster = { etcd = { advertisedSubnets = [\"10.9.0.0/16\"] } } })]",
+        "controlplane_patches = [yamlencode({ cluster = { etcd = { advertisedSubnets = \
+         [\"10.9.0.0/16\"] } } })]",
     ] {
         tree.edit("common/clusters.hcl", shared, setting)?;
         expect_refusal(
@@ -114,10 +110,7 @@ fn a_cluster_on_loopbacks_keeps_them() -> Outcome {
     assert!(frr_conf(&after).contains("neighbor fd00:256:102::1 remote-as"));
     before["lunacp01"][0]["machine"]["network"]["interfaces"][1]["addresses"] =
         json!(["fd00:256:102::11/64"]);
-    assert!(
-        after["lunacp01"][0] == before["lunacp01"][0],
-        "more than the peering changed"
-    );
+    assert!(after["lunacp01"][0] == before["lunacp01"][0], "more than the peering changed");
     tree.edit(FILE, "bgp = true", "")?;
     expect_no_change(&tree)
 }

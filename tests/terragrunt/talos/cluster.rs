@@ -57,8 +57,7 @@ impl Cluster {
     /// Applies `config` and `bootstrap`.
     pub(super) fn apply(&self) -> Result<Run, Box<dyn Error>> {
         let all = ["run", "--all", "--filter", "!./compute", "--", "apply"];
-        self.tree
-            .terragrunt(CLUSTER, &[&all[..], &["-no-color"]].concat())
+        self.tree.terragrunt(CLUSTER, &[&all[..], &["-no-color"]].concat())
     }
 
     /// Applies `config`, which changes no node, and plans `bootstrap`.
@@ -82,9 +81,7 @@ impl Cluster {
     pub(super) fn talosctl(&self, node: u8, arguments: &str) -> Result<Run, Box<dyn Error>> {
         let config = self.tree.live("talosconfig");
         if !config.exists() {
-            let text = self
-                .tree
-                .json(CONFIG, &["output", "-json", "talosconfig"])?;
+            let text = self.tree.json(CONFIG, &["output", "-json", "talosconfig"])?;
             fs::write(config, text.as_str().ok_or("a text")?)?;
         }
         let target = format!("--endpoints fd00:102::{node} --nodes fd00:102::{node}");
@@ -100,7 +97,8 @@ impl Cluster {
         Ok(lines.filter(|line| line.ends_with(" false")).count())
     }
 
-    /// The node of each reboot so far, in order. Fails if one began before the previous node had booted.
+    /// The node of each reboot so far, in order. Fails if one began before the previous node had
+    /// booted.
     pub(super) fn reboots(&self) -> Result<Vec<u8>, Box<dyn Error>> {
         let mut events = Vec::new();
         for node in &self.nodes {

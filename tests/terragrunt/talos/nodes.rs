@@ -16,9 +16,7 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
     cluster.apply()?.expect_ok();
     assert_eq!(cluster.voters()?, 3);
     let nightly = || tree.shell(BOOTSTRAP, "sh ../../../nightly.sh");
-    until("all nodes are ready", || {
-        nightly().is_ok_and(|night| night.is_ok())
-    })?;
+    until("all nodes are ready", || nightly().is_ok_and(|night| night.is_ok()))?;
 
     // Without rolling_upgrades, a new version is only reported.
     tree.pretend_versions("v1.11.6", "1.31.4")?;
@@ -44,8 +42,8 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
     let plan = cluster.plan()?;
     for name in ["lunacp01", "lunacp02", "lunacp03", "lunawk01"] {
         plan.expect_output(&format!(
-            "{name}: install factory.test/nocloud-installer/2c80398a:v1.11.6 and reboot; apply the configuration; \
-             Kubernetes v1.31.4 to v1.31.5, Talos v1.11.5 to v1.11.6"
+            "{name}: install factory.test/nocloud-installer/2c80398a:v1.11.6 and reboot; apply the \
+             configuration; Kubernetes v1.31.4 to v1.31.5, Talos v1.11.5 to v1.11.6"
         ));
     }
     cluster.apply()?.expect_ok();

@@ -1,4 +1,5 @@
-//! Patches of the machine configuration: whom they reach, how large they may be, and whether Talos accepts the result.
+//! Patches of the machine configuration: whom they reach, how large they may be, and whether Talos
+//! accepts the result.
 
 use std::{error::Error, fs, os::unix::fs::PermissionsExt, process::Command};
 
@@ -23,8 +24,7 @@ fn shipped_tree() -> Result<Tree, Box<dyn Error>> {
     fs::write(tree.live("common/versions.hcl"), &text)?;
     let version = |name: &str| {
         let line = text.lines().find(|line| line.trim().starts_with(name));
-        line.and_then(|line| line.split('"').nth(1))
-            .ok_or("a version")
+        line.and_then(|line| line.split('"').nth(1)).ok_or("a version")
     };
     tree.pretend_versions(version("talos_version")?, version("kubernetes_version")?)?;
     Ok(tree)
@@ -72,14 +72,8 @@ fn the_patches_of_the_guide_reach_their_role_and_node() -> Outcome {
         let found = nodes.filter(|(_, documents)| documents.pointer(pointer).is_some());
         found.map(|(name, _)| name).collect()
     };
-    assert_eq!(
-        having("/0/cluster/etcd/extraArgs"),
-        ["lunacp01", "lunacp02", "lunacp03"]
-    );
-    assert_eq!(
-        having("/0/machine/sysctls"),
-        ["lunawk01", "lunawk02", "lunawk03"]
-    );
+    assert_eq!(having("/0/cluster/etcd/extraArgs"), ["lunacp01", "lunacp02", "lunacp03"]);
+    assert_eq!(having("/0/machine/sysctls"), ["lunawk01", "lunawk02", "lunawk03"]);
     assert_eq!(having("/0/machine/nodeLabels/gpu"), ["lunawk01"]);
     tree.terragrunt(COMPUTE, &["plan"])?.expect_ok();
     expect_valid(&tree)
@@ -93,7 +87,8 @@ fn a_patch_that_workers_reject_is_refused_by_the_first_plan() -> Outcome {
     for (setting, refusal) in [
         (
             format!("config_patches = [{METRICS}]"),
-            "sets cluster.etcd, which Talos accepts only on control planes. Move that to controlplane_patches.",
+            "sets cluster.etcd, which Talos accepts only on control planes. Move that to \
+             controlplane_patches.",
         ),
         (
             format!("node_overrides = {{ lunawk02 = {{ config_patches = [{operation}] }} }}"),

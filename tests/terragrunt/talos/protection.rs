@@ -1,4 +1,5 @@
-//! Control plane machines, their secrets and their firewall rules are never removed without explicit confirmation.
+//! Control plane machines, their secrets and their firewall rules are never removed without
+//! explicit confirmation.
 
 use std::fs;
 
@@ -36,24 +37,20 @@ fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
     tree.pretend_artifacts()?;
     let cluster = "clusters/cluster-102/cluster.hcl";
     let machines = ["lunacp01", "lunacp02", "lunacp03", "lunawk01"];
-    pretend(
-        &tree,
-        COMPUTE,
-        "proxmox_virtual_environment_vm",
-        "node",
-        &machines,
-    )?;
+    pretend(&tree, COMPUTE, "proxmox_virtual_environment_vm", "node", &machines)?;
     let before = fs::read(tree.state(COMPUTE))?;
     for (from, to, refusal) in [
         (
             "controlplanes = 3",
             "controlplanes = 1",
-            "would destroy control plane nodes without removing their etcd members: lunacp02, lunacp03.",
+            "would destroy control plane nodes without removing their etcd members: lunacp02, \
+             lunacp03.",
         ),
         (
             "cluster_id    = 102",
             "cluster_id    = 109",
-            "would destroy every VM of the cluster, including the etcd data: the VMs were created with cluster_id = 102.",
+            "would destroy every VM of the cluster, including the etcd data: the VMs were created \
+             with cluster_id = 102.",
         ),
     ] {
         tree.edit(cluster, from, to)?;
@@ -75,13 +72,7 @@ fn every_form_of_destroy_is_refused_in_every_unit() -> Outcome {
     tree.terragrunt(CONFIG, APPLY)?.expect_ok();
     // A new override must not show as a change.
     assert_eq!(tree.terragrunt(CONFIG, PLAN)?.code, 0);
-    pretend(
-        &tree,
-        COMPUTE,
-        "proxmox_virtual_environment_vm",
-        "node",
-        &["lunacp01"],
-    )?;
+    pretend(&tree, COMPUTE, "proxmox_virtual_environment_vm", "node", &["lunacp01"])?;
     let units = [COMPUTE, CONFIG, BOOTSTRAP];
     let refusal = "set TALOS_PROTECTED=false";
 
@@ -116,11 +107,7 @@ fn rules_of_a_cluster_that_lost_its_number_stay() -> Outcome {
     const UNIT: &str = "common/1-firewall";
     let tree = Tree::new()?;
     pretend(&tree, UNIT, RULES, "cluster", &["101", "102", "103"])?;
-    tree.edit(
-        "clusters/cluster-102/cluster.hcl",
-        "cluster_id    = 102",
-        "cluster_id    = 109",
-    )?;
+    tree.edit("clusters/cluster-102/cluster.hcl", "cluster_id    = 102", "cluster_id    = 109")?;
     let run = tree.terragrunt(UNIT, &["plan"])?;
     assert_ne!(run.code, 0, "{run}");
     run.expect_output("would delete the firewall rules of cluster 102");

@@ -26,7 +26,8 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Whether a restore puts them in place of those in its snapshot. It never disables authentication.
+    /// Whether a restore puts them in place of those in its snapshot. It never disables
+    /// authentication.
     pub fn replace(&self, snapshot: &Self) -> bool {
         self.is_enabled
             && self.buckets != snapshot.buckets
@@ -80,22 +81,14 @@ impl RecordName {
         keys: &str,
     ) -> Option<Self> {
         let revoked = manifest.revoked.as_ref().map_or(0, BTreeSet::len);
-        let digest = short(&format!(
-            "{keys} {:?} {}",
-            manifest.revoked,
-            rules.to_json()
-        ));
+        let digest = short(&format!("{keys} {:?} {}", manifest.revoked, rules.to_json()));
         let all = Self::all(files, &manifest.client_name);
         // This host may have missed a revocation.
         let is_covered = |newest: &Self| {
             newest.cluster_id == manifest.cluster_id
                 && (newest.digest == digest || newest.revoked > revoked)
         };
-        (!all
-            .iter()
-            .find(|name| name.schedule == schedule)
-            .is_some_and(is_covered))
-        .then(|| Self {
+        (!all.iter().find(|name| name.schedule == schedule).is_some_and(is_covered)).then(|| Self {
             schedule: schedule.to_owned(),
             at_s: all
                 .first()
@@ -121,11 +114,7 @@ impl RecordName {
     }
 
     fn parse(path: &str) -> Option<Self> {
-        let mut parts = path
-            .rsplit('/')
-            .next()?
-            .strip_suffix(SUFFIX)?
-            .splitn(6, '-');
+        let mut parts = path.rsplit('/').next()?.strip_suffix(SUFFIX)?.splitn(6, '-');
         Some(Self {
             at_s: parts.next()?.parse().ok()?,
             lineage: parts.next()?.to_owned(),
@@ -138,14 +127,7 @@ impl RecordName {
 
     /// Relative to the cluster's folder.
     pub fn path(&self) -> String {
-        let Self {
-            at_s,
-            lineage,
-            cluster_id,
-            revoked,
-            digest,
-            schedule,
-        } = self;
+        let Self { at_s, lineage, cluster_id, revoked, digest, schedule } = self;
         format!("{FOLDER}{at_s}-{lineage}-{cluster_id}-{revoked}-{digest}-{schedule}{SUFFIX}")
     }
 }
@@ -172,24 +154,12 @@ mod tests {
                 ..Manifest::draft("k8s", "a", "1", 5000)
             };
             let name = RecordName::next(&files, &manifest, &rules(revision), "k8s-daily", "")?;
-            files.push(Listed {
-                path: name.path(),
-                size: 1,
-                written_s: 0,
-            });
+            files.push(Listed { path: name.path(), size: 1, written_s: 0 });
             assert_eq!(RecordName::all(&files, "another"), []);
-            RecordName::all(&files, "")
-                .first()
-                .map(|newest| newest.at_s)
+            RecordName::all(&files, "").first().map(|newest| newest.at_s)
         };
         assert_eq!(
-            [
-                saves(2, &[]),
-                saves(2, &[]),
-                saves(3, &[]),
-                saves(3, &[7]),
-                saves(3, &[])
-            ],
+            [saves(2, &[]), saves(2, &[]), saves(3, &[]), saves(3, &[7]), saves(3, &[])],
             [Some(5), None, Some(6), Some(7), None]
         );
     }
@@ -197,19 +167,7 @@ mod tests {
     #[test]
     fn a_restore_takes_neither_disabled_nor_outdated_rules() {
         assert!(rules(2).replace(&rules(3)));
-        assert!(
-            !Rules {
-                is_saved: true,
-                ..rules(2)
-            }
-            .replace(&rules(3))
-        );
-        assert!(
-            !Rules {
-                is_enabled: false,
-                ..rules(4)
-            }
-            .replace(&rules(3))
-        );
+        assert!(!Rules { is_saved: true, ..rules(2) }.replace(&rules(3)));
+        assert!(!Rules { is_enabled: false, ..rules(4) }.replace(&rules(3)));
     }
 }

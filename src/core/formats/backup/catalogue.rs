@@ -31,27 +31,21 @@ pub struct Choice {
 impl Choice {
     /// A name that always leads to this data.
     pub fn name(&self) -> String {
-        self.recovery
-            .as_ref()
-            .map_or_else(|| self.snapshot.snapshot(), Recovery::name)
+        self.recovery.as_ref().map_or_else(|| self.snapshot.snapshot(), Recovery::name)
     }
 
     /// When the cluster had this data, in Unix seconds.
     fn at_s(&self) -> i64 {
         self.recovery
             .as_ref()
-            .map_or(self.snapshot.taken_s, |found| {
-                found.point_s.unwrap_or(found.written_by_s)
-            })
+            .map_or(self.snapshot.taken_s, |found| found.point_s.unwrap_or(found.written_by_s))
     }
 
-    /// The value of `restore.from` that selects it, with the deltas that follow if it has no fixed target.
+    /// The value of `restore.from` that selects it, with the deltas that follow if it has no fixed
+    /// target.
     fn source(&self, target: Target) -> String {
-        let deltas = if target == Target::Latest && self.recovery.is_some() {
-            "@latest"
-        } else {
-            ""
-        };
+        let deltas =
+            if target == Target::Latest && self.recovery.is_some() { "@latest" } else { "" };
         self.snapshot.snapshot() + deltas
     }
 }
@@ -77,16 +71,14 @@ impl Catalogue {
         self.chains.windows(&self.snapshots)
     }
 
-    /// Chooses among the backups of the cluster `id`. If none leads to the target, exactly one other cluster must have it.
+    /// Chooses among the backups of the cluster `id`. If none leads to the target, exactly one
+    /// other cluster must have it.
     pub fn choose(&self, id: &str, target: Target) -> Result<Choice, Unavailable> {
         if let own @ (Ok(_) | Err(Unavailable::Ambiguous(_))) = self.in_cluster(id, target) {
             return own;
         }
-        let ids: BTreeSet<&str> = self
-            .snapshots
-            .iter()
-            .map(|name| name.cluster_id.as_str())
-            .collect();
+        let ids: BTreeSet<&str> =
+            self.snapshots.iter().map(|name| name.cluster_id.as_str()).collect();
         let mut found = Vec::new();
         for id in ids {
             match self.in_cluster(id, target) {
@@ -96,9 +88,7 @@ impl Catalogue {
         }
         found.sort_by_key(|choice| std::cmp::Reverse(choice.at_s()));
         match found.len() {
-            0 => Err(select(&self.windows(), target)
-                .err()
-                .unwrap_or(Unavailable::NoWindow)),
+            0 => Err(select(&self.windows(), target).err().unwrap_or(Unavailable::NoWindow)),
             1 => Ok(found.remove(0)),
             _ => Err(Unavailable::SeveralClusters(
                 found.iter().map(|choice| choice.source(target)).collect(),
@@ -119,26 +109,19 @@ impl Catalogue {
     ) -> Result<Choice, Unavailable> {
         let newest = snapshots.last().ok_or(Unavailable::NoWindow)?;
         let recovery = match select(&self.chains.windows(snapshots), target) {
-            found if target == Target::Latest => found
-                .ok()
-                .filter(|found| found.point_s >= Some(newest.taken_s)),
+            found if target == Target::Latest => {
+                found.ok().filter(|found| found.point_s >= Some(newest.taken_s))
+            }
             found => Some(found?),
         };
-        let snapshot = recovery
-            .as_ref()
-            .map_or(newest, |found| &found.snapshot)
-            .clone();
+        let snapshot = recovery.as_ref().map_or(newest, |found| &found.snapshot).clone();
         Ok(Choice { snapshot, recovery })
     }
 
     /// When the newest delta of a cluster was saved, if it is later than all that can be restored.
     pub fn unreachable_delta_s(&self, id: &str) -> Option<i64> {
-        let reached_s = self
-            .in_cluster(id, Target::Latest)
-            .map_or(0, |choice| choice.at_s());
-        self.chains
-            .newest_delta_s(id)
-            .filter(|at_s| *at_s > reached_s)
+        let reached_s = self.in_cluster(id, Target::Latest).map_or(0, |choice| choice.at_s());
+        self.chains.newest_delta_s(id).filter(|at_s| *at_s > reached_s)
     }
 
     /// Sentences for a plan: what the store has of the same cluster beyond a choice.
@@ -146,7 +129,9 @@ impl Catalogue {
         let (id, mut sentences) = (&choice.snapshot.cluster_id, Vec::new());
         if self.delta_files.is_none() {
             sentences.push(
-                "No deltas are replayed, because the credentials may not list them. That matters only if a schedule has point_in_time_recovery.".to_owned(),
+                "No deltas are replayed, because the credentials may not list them. That matters \
+                 only if a schedule has point_in_time_recovery."
+                    .to_owned(),
             );
         }
         if let Ok(latest) = self.in_cluster(id, Target::Latest)
@@ -154,13 +139,18 @@ impl Catalogue {
             && latest.at_s() >= choice.at_s()
         {
             sentences.push(format!(
-                "Later writes are not restored, although the latest recovery point, of {}, has them: from = \"{}\".",
+                "Later writes are not restored, although the latest recovery point, of {}, has \
+                 them: from = \"{}\".",
                 rfc3339(latest.at_s() * 1000),
                 latest.source(Target::Latest)
             ));
         }
         sentences.extend(self.unreachable_delta_s(id).map(|at_s| {
-            format!("Deltas were saved until {}, but no unbroken chain leads to them from this snapshot.", rfc3339(at_s * 1000))
+            format!(
+                "Deltas were saved until {}, but no unbroken chain leads to them from this \
+                 snapshot.",
+                rfc3339(at_s * 1000)
+            )
         }));
         sentences
     }
@@ -172,39 +162,22 @@ mod tests {
     use crate::backup::delta::{Entry, Kind, Timeline};
 
     fn name(id: &str, taken_s: i64) -> BackupName {
-        BackupName {
-            taken_s,
-            cluster_id: id.to_owned(),
-            schedule: "k8s".to_owned(),
-        }
+        BackupName { taken_s, cluster_id: id.to_owned(), schedule: "k8s".to_owned() }
     }
 
-    /// Each cluster has a snapshot at its second, and a delta 10 and 20 seconds later. It writes one revision per second.
+    /// Each cluster has a snapshot at its second, and a delta 10 and 20 seconds later. It writes
+    /// one revision per second.
     fn catalogue(clusters: &[(&str, i64)]) -> Catalogue {
-        let listed = |path| Listed {
-            path,
-            size: 1,
-            written_s: 0,
-        };
+        let listed = |path| Listed { path, size: 1, written_s: 0 };
         let (mut files, mut deltas) = (Vec::new(), Vec::new());
         for &(id, start) in clusters {
             files.extend([name(id, start).snapshot(), name(id, start).manifest()].map(listed));
-            for (kind, from, to) in [
-                (Kind::Base, 0, 0),
-                (Kind::Delta, 0, 10),
-                (Kind::Delta, 10, 20),
-            ] {
-                let timeline = Timeline {
-                    membership: id.to_owned(),
-                    epoch: 0,
-                };
-                let entry = Entry {
-                    at_s: start + to,
-                    kind,
-                    timeline,
-                    from: start + from,
-                    to: start + to,
-                };
+            for (kind, from, to) in
+                [(Kind::Base, 0, 0), (Kind::Delta, 0, 10), (Kind::Delta, 10, 20)]
+            {
+                let timeline = Timeline { membership: id.to_owned(), epoch: 0 };
+                let entry =
+                    Entry { at_s: start + to, kind, timeline, from: start + from, to: start + to };
                 deltas.push(listed(format!("{id}-k8s/{}", entry.path())));
             }
         }
@@ -215,8 +188,7 @@ mod tests {
     fn latest_never_selects_another_cluster_with_the_same_name() {
         let both = catalogue(&[("a", 100), ("b", 200)]);
         assert_eq!(
-            both.choose("a", Target::Latest)
-                .map(|choice| choice.snapshot),
+            both.choose("a", Target::Latest).map(|choice| choice.snapshot),
             Ok(name("a", 100))
         );
         let sources = [name("b", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
@@ -232,27 +204,17 @@ mod tests {
     fn a_time_before_a_cluster_is_found_in_the_one_before_it() {
         let both = catalogue(&[("a", 100), ("b", 200)]);
         assert_eq!(
-            both.choose("b", Target::Time(115))
-                .map(|choice| choice.name()),
+            both.choose("b", Target::Time(115)).map(|choice| choice.name()),
             Ok(name("a", 100).snapshot() + "@110")
         );
-        assert!(matches!(
-            both.choose("b", Target::Time(150)),
-            Err(Unavailable::Outside(_))
-        ));
+        assert!(matches!(both.choose("b", Target::Time(150)), Err(Unavailable::Outside(_))));
     }
 
     #[test]
     fn a_bare_snapshot_names_the_point_that_it_leaves_out() {
         let one = catalogue(&[("a", 100)]);
-        let left_out = one.left_out(&Choice {
-            snapshot: name("a", 100),
-            recovery: None,
-        });
+        let left_out = one.left_out(&Choice { snapshot: name("a", 100), recovery: None });
         assert!(left_out[0].ends_with(".db.age@latest\"."), "{left_out:?}");
-        assert_eq!(
-            one.left_out(&one.choose("a", Target::Latest).expect("a point")),
-            [""; 0]
-        );
+        assert_eq!(one.left_out(&one.choose("a", Target::Latest).expect("a point")), [""; 0]);
     }
 }

@@ -51,15 +51,10 @@ impl FileName {
         let stem = Cipher::split(path).1.strip_suffix("-snapshot.db")?;
         let offline = stem.strip_suffix("-offline");
         // Earlier versions have neither word, and put colons in the time.
-        let stem = offline
-            .or_else(|| stem.strip_suffix("-online"))
-            .unwrap_or(stem);
+        let stem = offline.or_else(|| stem.strip_suffix("-online")).unwrap_or(stem);
         let time = stem.get(stem.len().checked_sub(LOCAL_TIME_LENGTH)?..)?;
         let time = PrimitiveDateTime::parse(&time.replace(':', "-"), LOCAL_TIME).ok()?;
-        Some(Self {
-            local_s: time.assume_utc().unix_timestamp(),
-            is_offline: offline.is_some(),
-        })
+        Some(Self { local_s: time.assume_utc().unix_timestamp(), is_offline: offline.is_some() })
     }
 }
 
@@ -80,12 +75,9 @@ pub struct Backup {
 /// and is left out.
 pub fn backups(files: &[Listed]) -> Vec<Backup> {
     // Anything deeper than `YYYY/MM/` belongs to a cluster whose prefix is inside this folder.
-    let dated = files
-        .iter()
-        .filter(|file| file.path.matches('/').count() == 2);
-    let mut named: Vec<(FileName, &Listed)> = dated
-        .filter_map(|file| Some((FileName::parse(&file.path)?, file)))
-        .collect();
+    let dated = files.iter().filter(|file| file.path.matches('/').count() == 2);
+    let mut named: Vec<(FileName, &Listed)> =
+        dated.filter_map(|file| Some((FileName::parse(&file.path)?, file))).collect();
     // Copying a bucket resets the upload times, so only the names keep the order.
     named.sort_by_key(|(name, _)| std::cmp::Reverse(name.local_s));
     let backup = |(name, file): (FileName, &Listed)| {
@@ -93,11 +85,7 @@ pub fn backups(files: &[Listed]) -> Vec<Backup> {
         Backup {
             path: file.path.clone(),
             size: file.size,
-            taken_s: if is_original {
-                file.written_s
-            } else {
-                name.local_s
-            },
+            taken_s: if is_original { file.written_s } else { name.local_s },
             is_offline: name.is_offline,
         }
     };
@@ -115,44 +103,20 @@ mod tests {
     fn lists_dated_snapshots_of_every_version_and_nothing_else() {
         let files = [
             ("2024/01/k8s-2024-01-02_03:04:05-snapshot.db", NOW),
-            (
-                "2026/12/k8s-2026-12-21_10-30-00-online-snapshot.db.kms",
-                NOW,
-            ),
-            (
-                "2026/12/k8s-2026-12-21_10-30-00-online-snapshot.db.kms.sha256",
-                NOW,
-            ),
-            (
-                "2026/12/k8s-2026-12-21_11-00-00-offline-snapshot.db.enc",
-                NOW + 1800,
-            ),
-            (
-                "2026/12/20261221T093000Z-0123456789abcdef-snapshot.db.age",
-                NOW,
-            ),
+            ("2026/12/k8s-2026-12-21_10-30-00-online-snapshot.db.kms", NOW),
+            ("2026/12/k8s-2026-12-21_10-30-00-online-snapshot.db.kms.sha256", NOW),
+            ("2026/12/k8s-2026-12-21_11-00-00-offline-snapshot.db.enc", NOW + 1800),
+            ("2026/12/20261221T093000Z-0123456789abcdef-snapshot.db.age", NOW),
             ("2026/12/k8s-2026-13-45_10-30-00-online-snapshot.db", NOW),
             ("2026/12/éééééééééééé-snapshot.db", NOW),
-            (
-                "events/2026/12/events-2026-12-21_10-30-00-online-snapshot.db",
-                NOW,
-            ),
+            ("events/2026/12/events-2026-12-21_10-30-00-online-snapshot.db", NOW),
             ("latest-snapshot.db.kms", NOW),
         ];
-        let files = files.map(|(path, written_s)| Listed {
-            path: path.to_owned(),
-            size: 1,
-            written_s,
-        });
+        let files =
+            files.map(|(path, written_s)| Listed { path: path.to_owned(), size: 1, written_s });
         let found = backups(&files).into_iter();
         let found: Vec<_> = found
-            .map(|backup| {
-                (
-                    Cipher::split(&backup.path).0,
-                    backup.taken_s,
-                    backup.is_offline,
-                )
-            })
+            .map(|backup| (Cipher::split(&backup.path).0, backup.taken_s, backup.is_offline))
             .collect();
         assert_eq!(
             found,

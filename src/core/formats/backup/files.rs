@@ -3,10 +3,8 @@
 use crate::name::Name;
 
 /// Root-owned directories that all schedules share, with their modes.
-pub const DIRECTORIES: [(&str, u32); 2] = [
-    ("/etc/etcd-node/secrets", 0o700),
-    ("/var/log/etcd-backups", 0o755),
-];
+pub const DIRECTORIES: [(&str, u32); 2] =
+    [("/etc/etcd-node/secrets", 0o700), ("/var/log/etcd-backups", 0o755)];
 
 /// The schedule's [`Job`](super::Job).
 pub fn job_file(schedule: &Name) -> String {

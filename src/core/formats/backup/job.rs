@@ -74,8 +74,8 @@ impl Job {
         }
     }
 
-    /// The oldest format that describes this job. A helper ignores fields that it does not know, and
-    /// one without tiers or deltas would delete the backups that they keep.
+    /// The oldest format that describes this job. A helper ignores fields that it does not know,
+    /// and one without tiers or deltas would delete the backups that they keep.
     pub fn required_format(&self) -> u32 {
         let has_passphrase = matches!(self.encryption, Encryption::Passphrase(_));
         if has_passphrase || !self.retention.tiers.is_empty() || self.deltas.is_some() {
@@ -156,7 +156,8 @@ pub struct ProtectedKey {
     pub recipient: String,
     /// A passphrase-encrypted age file, in base64.
     pub identity: String,
-    /// Equal on the hosts of a schedule that received the same passphrase, although their keys differ.
+    /// Equal on the hosts of a schedule that received the same passphrase, although their keys
+    /// differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passphrase_id: Option<String>,
 }
@@ -240,9 +241,7 @@ impl Kms {
         // arn:aws:kms:REGION:ACCOUNT:key/ID
         let arn = key_id.strip_prefix("arn:");
         let region = arn.and_then(|arn| arn.split(':').nth(2));
-        let region = region
-            .or_else(|| Some(&*s3?.region))
-            .unwrap_or(S3::DEFAULT_REGION);
+        let region = region.or_else(|| Some(&*s3?.region)).unwrap_or(S3::DEFAULT_REGION);
         Self {
             key_id: key_id.to_owned(),
             region: region.to_owned(),
@@ -327,28 +326,16 @@ mod tests {
     #[test]
     fn kms_with_its_own_credentials_never_gets_those_of_the_bucket() {
         let key = |id: &str| {
-            Some(Credentials {
-                access_key_id: id.to_owned(),
-                secret_access_key: String::new(),
-            })
+            Some(Credentials { access_key_id: id.to_owned(), secret_access_key: String::new() })
         };
         let used = |secrets: &Secrets, has_own_credentials| {
-            let kms = Kms {
-                has_own_credentials,
-                ..Kms::of("alias/backups", None, None)
-            };
+            let kms = Kms { has_own_credentials, ..Kms::of("alias/backups", None, None) };
             let decrypting = secrets.decrypting(&kms);
             let keys = [secrets.encrypting(&Encryption::Kms(kms)), decrypting];
-            keys.map(|key| {
-                key.map_or("role", |key| key.access_key_id.as_str())
-                    .to_owned()
-            })
+            keys.map(|key| key.map_or("role", |key| key.access_key_id.as_str()).to_owned())
         };
-        let mut secrets = Secrets {
-            writing: key("writer"),
-            reading: key("reader"),
-            ..Secrets::default()
-        };
+        let mut secrets =
+            Secrets { writing: key("writer"), reading: key("reader"), ..Secrets::default() };
         assert_eq!(used(&secrets, false), ["writer", "reader"]);
         assert_eq!(used(&secrets, true), ["role", "role"]);
         (secrets.kms_writing, secrets.kms_reading) = (key("encrypter"), key("decrypter"));

@@ -122,11 +122,7 @@ fn normalize(value: Value) -> Value {
         }
         Value::Object(members) => {
             let members = members.into_iter();
-            Value::Object(
-                members
-                    .map(|(name, value)| (name, normalize(value)))
-                    .collect(),
-            )
+            Value::Object(members.map(|(name, value)| (name, normalize(value))).collect())
         }
         plain => plain,
     }
@@ -181,13 +177,7 @@ mod tests {
             "\"arn:aws:iam::111122223333:role/ci\"",
         );
         assert_ne!(one, observed().policy);
-        assert_eq!(
-            key().drift(&ObservedKey {
-                policy: one,
-                ..observed()
-            }),
-            [""; 0]
-        );
+        assert_eq!(key().drift(&ObservedKey { policy: one, ..observed() }), [""; 0]);
         let changed = ObservedKey {
             state: "PendingDeletion".to_owned(),
             policy: observed().policy.replace("role/ci", "role/everybody"),

@@ -93,11 +93,7 @@ impl Manifest {
     /// and refuse any other with the version to use.
     pub fn required_format(&self) -> u32 {
         let has_passphrase = matches!(self.sealed, Sealed::Passphrase { .. });
-        if has_passphrase || !self.compression.is_none() {
-            2
-        } else {
-            1
-        }
+        if has_passphrase || !self.compression.is_none() { 2 } else { 1 }
     }
 
     /// A lower bound for the size of the object, which also holds after it was re-encrypted.

@@ -66,18 +66,8 @@ impl BackupName {
     fn stem(&self) -> String {
         let taken = OffsetDateTime::from_unix_timestamp(self.taken_s);
         let taken = taken.unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        let text = |format| {
-            taken
-                .format(format)
-                .expect("the format is valid for every timestamp")
-        };
-        format!(
-            "{}{}-{}-{}",
-            text(DAY),
-            text(INSTANT),
-            self.cluster_id,
-            self.schedule
-        )
+        let text = |format| taken.format(format).expect("the format is valid for every timestamp");
+        format!("{}{}-{}-{}", text(DAY), text(INSTANT), self.cluster_id, self.schedule)
     }
 
     /// The encrypted snapshot.

@@ -52,15 +52,10 @@ pub enum Rehearsed {
 
 /// The restore test result of each complete backup that has one. The newer marker wins.
 pub fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
-    let written: BTreeMap<&String, i64> = files
-        .iter()
-        .map(|file| (&file.path, file.written_s))
-        .collect();
+    let written: BTreeMap<&String, i64> =
+        files.iter().map(|file| (&file.path, file.written_s)).collect();
     let verdict = |(name, _): (BackupName, u64)| {
-        let verdict = match (
-            written.get(&name.rehearsed()),
-            written.get(&name.unrestored()),
-        ) {
+        let verdict = match (written.get(&name.rehearsed()), written.get(&name.unrestored())) {
             (None, None) => return None,
             (Some(at_s), failed_s) if Some(at_s) > failed_s => Rehearsed::At(*at_s),
             _ => Rehearsed::Failed,
@@ -84,9 +79,7 @@ impl Owner<'_> {
     }
 
     fn has_claimed(self, path: &str) -> bool {
-        let claim = path
-            .strip_prefix(CLAIMS)
-            .and_then(|claim| claim.split_once('-'));
+        let claim = path.strip_prefix(CLAIMS).and_then(|claim| claim.split_once('-'));
         let own = format!("{}-{}", self.cluster_id, self.schedule);
         claim.is_some_and(|(_, rest)| rest.split('.').next() == Some(own.as_str()))
     }
@@ -154,37 +147,19 @@ mod tests {
     use super::*;
     use crate::backup::Tiers;
 
-    const OURS: Owner<'_> = Owner {
-        cluster_id: "0123456789abcdef",
-        schedule: "k8s",
-    };
+    const OURS: Owner<'_> = Owner { cluster_id: "0123456789abcdef", schedule: "k8s" };
     const THEIRS: [Owner<'_>; 2] = [
-        Owner {
-            cluster_id: "fedcba9876543210",
-            schedule: "k8s",
-        },
-        Owner {
-            cluster_id: "0123456789abcdef",
-            schedule: "k8s-monthly",
-        },
+        Owner { cluster_id: "fedcba9876543210", schedule: "k8s" },
+        Owner { cluster_id: "0123456789abcdef", schedule: "k8s-monthly" },
     ];
     const NOW: i64 = 1_797_845_400;
 
     fn keep(days: u32, keep_last: usize) -> Retention {
-        Retention {
-            days,
-            keep_last,
-            tiers: Tiers::default(),
-            deletes_versions: false,
-        }
+        Retention { days, keep_last, tiers: Tiers::default(), deletes_versions: false }
     }
 
     fn file(path: String, age_days: i64) -> Listed {
-        Listed {
-            path,
-            size: 10,
-            written_s: NOW - age_days * DAY_S,
-        }
+        Listed { path, size: 10, written_s: NOW - age_days * DAY_S }
     }
 
     /// The files of a backup taken `age_days` ago.
@@ -199,28 +174,20 @@ mod tests {
 
     fn ages(paths: &[String]) -> Vec<i64> {
         let names = paths.iter().filter_map(|path| BackupName::parse(path));
-        names
-            .map(|(name, _)| (NOW - name.taken_s) / DAY_S)
-            .collect()
+        names.map(|(name, _)| (NOW - name.taken_s) / DAY_S).collect()
     }
 
     #[test]
     fn deletes_old_backups_but_keeps_the_newest() {
-        let files: Vec<Listed> = [200, 150, 120, 30]
-            .into_iter()
-            .flat_map(|age| backup(OURS, age))
-            .collect();
+        let files: Vec<Listed> =
+            [200, 150, 120, 30].into_iter().flat_map(|age| backup(OURS, age)).collect();
         let deleted = |days, keep_last| {
             let retention = keep(days, keep_last);
             ages(&expired(&files, OURS, NOW, &retention))
         };
         assert_eq!(deleted(90, 0), [200, 200, 150, 150, 120, 120]);
         assert_eq!(deleted(90, 3), [200, 200]);
-        assert_eq!(
-            deleted(1, 0),
-            [200, 200, 150, 150, 120, 120],
-            "the newest backup is kept"
-        );
+        assert_eq!(deleted(1, 0), [200, 200, 150, 150, 120, 120], "the newest backup is kept");
     }
 
     #[test]
@@ -253,36 +220,22 @@ mod tests {
     fn a_snapshot_without_a_manifest_is_incomplete() {
         let [interrupted, _] = backup(OURS, 2);
         let [in_progress, _] = backup(OURS, 0);
-        let claim = file(
-            format!("{CLAIMS}1-{}-{}.1", OURS.cluster_id, OURS.schedule),
-            2,
-        );
+        let claim = file(format!("{CLAIMS}1-{}-{}.1", OURS.cluster_id, OURS.schedule), 2);
         let mut files = vec![interrupted.clone(), in_progress, claim.clone()];
         files.extend(backup(OURS, 100));
-        let found: Vec<i64> = complete(&files)
-            .iter()
-            .map(|(name, _)| (NOW - name.taken_s) / DAY_S)
-            .collect();
+        let found: Vec<i64> =
+            complete(&files).iter().map(|(name, _)| (NOW - name.taken_s) / DAY_S).collect();
         assert_eq!(found, [100]);
         let retention = keep(90, 1);
-        assert_eq!(
-            expired(&files, OURS, NOW, &retention),
-            [interrupted.path, claim.path]
-        );
+        assert_eq!(expired(&files, OURS, NOW, &retention), [interrupted.path, claim.path]);
     }
 
     #[test]
     fn keeps_the_newest_backup_that_passed_a_restore_test() {
-        let mut files: Vec<Listed> = [200, 150, 120, 30]
-            .into_iter()
-            .flat_map(|age| backup(OURS, age))
-            .collect();
+        let mut files: Vec<Listed> =
+            [200, 150, 120, 30].into_iter().flat_map(|age| backup(OURS, age)).collect();
         let names = complete(&files);
-        files.extend(
-            names[1..]
-                .iter()
-                .map(|(name, _)| file(name.rehearsed(), 110)),
-        );
+        files.extend(names[1..].iter().map(|(name, _)| file(name.rehearsed(), 110)));
         files.push(file(names[1].0.unrestored(), 100));
         let deleted = expired(&files, OURS, NOW, &keep(90, 1));
         assert_eq!(ages(&deleted), [200, 200, 120, 120]);

@@ -89,12 +89,7 @@ mod tests {
 
     #[test]
     fn keeps_the_newest_backup_of_each_period() {
-        let tiers = Tiers {
-            hourly: 2,
-            daily: 3,
-            weekly: 3,
-            monthly: 3,
-        };
+        let tiers = Tiers { hourly: 2, daily: 3, weekly: 3, monthly: 3 };
         assert_eq!(
             times(&tiers.select(&backups(), |_| false)),
             [
@@ -112,10 +107,7 @@ mod tests {
 
     #[test]
     fn prefers_a_backup_that_has_not_failed_a_restore_test() {
-        let tiers = Tiers {
-            hourly: 1,
-            ..Tiers::default()
-        };
+        let tiers = Tiers { hourly: 1, ..Tiers::default() };
         let backups = backups();
         let newest_failed = tiers.select(&backups, |name| name.taken_s == NOW);
         assert_eq!(times(&newest_failed), ["2027-01-04T09:00"]);
@@ -125,21 +117,13 @@ mod tests {
 
     #[test]
     fn pruning_after_each_backup_keeps_the_same_as_pruning_once() {
-        let tiers = Tiers {
-            hourly: 24,
-            daily: 7,
-            weekly: 4,
-            monthly: 3,
-        };
+        let tiers = Tiers { hourly: 24, daily: 7, weekly: 4, monthly: 3 };
         let (all, mut stored) = (backups(), Vec::new());
         for name in all.iter().rev() {
             stored.insert(0, name.clone());
             let kept = tiers.select(&stored, |_| false);
             stored = kept.into_iter().rev().cloned().collect();
         }
-        assert_eq!(
-            times(&stored.iter().collect()),
-            times(&tiers.select(&all, |_| false))
-        );
+        assert_eq!(times(&stored.iter().collect()), times(&tiers.select(&all, |_| false)));
     }
 }

@@ -13,13 +13,8 @@ use crate::{
 
 async fn unanswered(node: Node) -> NodeError {
     let request = proto::LockRequest::default();
-    let call = node.call(
-        "Lock",
-        |mut client| async move { client.lock(request).await },
-    );
-    let answer = tokio::time::timeout(TIMEOUT, call)
-        .await
-        .expect("the end is noticed in time");
+    let call = node.call("Lock", |mut client| async move { client.lock(request).await });
+    let answer = tokio::time::timeout(TIMEOUT, call).await.expect("the end is noticed in time");
     answer.expect_err("the sample never answers")
 }
 
@@ -29,10 +24,7 @@ fn through(sshd: &Sshd, proxy: &Proxy) -> Target {
         profile.timing.keepalive_interval = Duration::from_millis(200);
         profile.timing.keepalive_timeout = Duration::from_millis(400);
         let text = format!("* {}", sshd.host_key("ed25519"));
-        profile.known_hosts = vec![crate::KnownHosts::Text {
-            name: "text".into(),
-            text,
-        }];
+        profile.known_hosts = vec![crate::KnownHosts::Text { name: "text".into(), text }];
     });
     target.port = proxy.port();
     target
@@ -43,20 +35,12 @@ async fn a_response_beyond_the_limit_is_refused_with_its_cause() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
     let with_log = |log_lines| {
-        let request = proto::ObserveRequest {
-            log_lines,
-            ..proto::ObserveRequest::default()
-        };
-        node.call("Observe", |mut client| async move {
-            client.observe(request).await
-        })
+        let request = proto::ObserveRequest { log_lines, ..proto::ObserveRequest::default() };
+        node.call("Observe", |mut client| async move { client.observe(request).await })
     };
     let response = with_log(4000).await.expect("below the limit");
     assert_eq!(response.log.len(), 4000);
-    let error = with_log(4096)
-        .await
-        .map(drop)
-        .expect_err("beyond the limit");
+    let error = with_log(4096).await.map(drop).expect_err("beyond the limit");
     assert_eq!(
         error.to_string(),
         "reading the current state on 127.0.0.1 failed: the response exceeds the limit of 4 MiB; \
@@ -69,13 +53,8 @@ async fn a_response_beyond_the_limit_is_refused_with_its_cause() {
 async fn a_failure_is_typed_and_has_a_hint() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
-    let request = proto::UnlockRequest {
-        name: "etcd_cluster/k8s".into(),
-        token: String::new(),
-    };
-    let call = node.call("Unlock", |mut client| async move {
-        client.unlock(request).await
-    });
+    let request = proto::UnlockRequest { name: "etcd_cluster/k8s".into(), token: String::new() };
+    let call = node.call("Unlock", |mut client| async move { client.unlock(request).await });
     let error = call.await.expect_err("it is held");
     let failure = error.failure().expect("the helper's account");
     assert_eq!(failure.kind(), proto::failure::Kind::Locked);
@@ -87,9 +66,7 @@ async fn a_failure_is_typed_and_has_a_hint() {
     assert!(error.is_transient() && !error.is_lost());
 
     let request = proto::RemoveRequest::default();
-    let call = node.call("Remove", |mut client| async move {
-        client.remove(request).await
-    });
+    let call = node.call("Remove", |mut client| async move { client.remove(request).await });
     let error = call.await.expect_err("the sample has no such call");
     assert!(matches!(error.kind, NodeErrorKind::Status(_)), "{error:?}");
 }
@@ -100,9 +77,8 @@ async fn a_call_to_an_unresponsive_helper_times_out() {
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
     let request = proto::LockRequest::default();
     let limit = Duration::from_millis(200);
-    let call = node.call_within(limit, "Lock", |mut client| async move {
-        client.lock(request).await
-    });
+    let call =
+        node.call_within(limit, "Lock", |mut client| async move { client.lock(request).await });
     let error = call.await.expect_err("the sample never answers");
     assert!(error.is_lost() && error.is_transient(), "{error}");
     assert_eq!(observe(&node).await, "the tests", "others are answered");
@@ -112,23 +88,12 @@ async fn a_call_to_an_unresponsive_helper_times_out() {
 async fn an_archive_arrives_whole() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
-    let archive: Vec<u8> = (0..5_000_000_u32)
-        .map(|index| (index % 251) as u8)
-        .collect();
-    let header = proto::InstallHeader {
-        directory: "/opt/x".into(),
-        ..Default::default()
-    };
-    let answer = node
-        .install(header, &archive[..])
-        .await
-        .expect("it is taken");
+    let archive: Vec<u8> = (0..5_000_000_u32).map(|index| (index % 251) as u8).collect();
+    let header = proto::InstallHeader { directory: "/opt/x".into(), ..Default::default() };
+    let answer = node.install(header, &archive[..]).await.expect("it is taken");
     let expected = hex::encode(digest::digest(&digest::SHA256, &archive));
     assert_eq!(answer.binaries[0].sha256, expected);
-    assert_eq!(
-        answer.binaries[0].path, "/opt/x in 21",
-        "the header and pieces of 256 KiB"
-    );
+    assert_eq!(answer.binaries[0].path, "/opt/x in 21", "the header and pieces of 256 KiB");
 }
 
 #[tokio::test]
@@ -190,7 +155,8 @@ async fn detects_a_dead_idle_connection_on_next_use() {
     let proxy = Proxy::start(sshd.port()).await;
     let mut target = through(&sshd, &proxy);
     let mut profile = (*target.profile).clone();
-    // Timers pause while a machine is suspended, so those of this connection never fire in this test.
+    // Timers pause while a machine is suspended, so those of this connection never fire in this
+    // test.
     profile.timing.keepalive_interval = Duration::from_hours(1);
     profile.timing.keepalive_timeout = Duration::from_hours(2);
     target.profile = profile.into();

@@ -13,29 +13,15 @@ use crate::{
 
 fn knowing(sshd: &Sshd, text: String) -> Target {
     target_with(sshd, |profile| {
-        profile.known_hosts = vec![KnownHosts::Text {
-            name: "known_hosts".into(),
-            text,
-        }];
+        profile.known_hosts = vec![KnownHosts::Text { name: "known_hosts".into(), text }];
     })
 }
 
 async fn refused(sshd: &Sshd, target: &Target) -> Arc<HostKeyError> {
-    let error = pool(sshd)
-        .node(target)
-        .await
-        .expect_err("a refused host key");
-    assert!(
-        !error.is_transient() && !error.is_unreachable(),
-        "{error:?}"
-    );
-    let Error::HostKey(error) = error else {
-        panic!("{error:?}")
-    };
-    assert!(
-        !sshd.log().contains("Accepted"),
-        "no login is attempted on an untrusted host"
-    );
+    let error = pool(sshd).node(target).await.expect_err("a refused host key");
+    assert!(!error.is_transient() && !error.is_unreachable(), "{error:?}");
+    let Error::HostKey(error) = error else { panic!("{error:?}") };
+    assert!(!sshd.log().contains("Accepted"), "no login is attempted on an untrusted host");
     error
 }
 
@@ -59,34 +45,14 @@ async fn rejects_an_unknown_key_and_prints_its_known_hosts_line() {
         profile.known_hosts = vec![KnownHosts::File(sshd.path().join("absent"))];
     });
     let error = refused(&sshd, &target).await;
-    let HostKeyError::Unknown {
-        host,
-        fingerprint,
-        line,
-        kind,
-        ..
-    } = &*error
-    else {
+    let HostKeyError::Unknown { host, fingerprint, line, kind, .. } = &*error else {
         panic!("{error:?}")
     };
-    assert_eq!(
-        (host.as_str(), kind.as_str()),
-        (sshd.name().as_str(), "ssh-ed25519")
-    );
+    assert_eq!((host.as_str(), kind.as_str()), (sshd.name().as_str(), "ssh-ed25519"));
     assert!(fingerprint.starts_with("SHA256:") && error.to_string().contains(fingerprint));
-    assert!(
-        error.hint().contains(line) && error.hint().contains("absent"),
-        "{}",
-        error.hint()
-    );
-    assert_eq!(
-        *line,
-        format!("{} {}", sshd.name(), sshd.host_key("ed25519"))
-    );
-    pool(&sshd)
-        .node(&knowing(&sshd, line.clone()))
-        .await
-        .expect("the line makes it known");
+    assert!(error.hint().contains(line) && error.hint().contains("absent"), "{}", error.hint());
+    assert_eq!(*line, format!("{} {}", sshd.name(), sshd.host_key("ed25519")));
+    pool(&sshd).node(&knowing(&sshd, line.clone())).await.expect("the line makes it known");
 }
 
 #[tokio::test]
@@ -107,9 +73,7 @@ async fn a_changed_key_is_refused_with_its_line() {
     let other = keygen("ed25519", &sshd.path().join("other"), "");
     let known = format!("# first\n{} {other}\n", sshd.name());
     let error = refused(&sshd, &knowing(&sshd, known)).await;
-    let HostKeyError::Changed { place, line, .. } = &*error else {
-        panic!("{error:?}")
-    };
+    let HostKeyError::Changed { place, line, .. } = &*error else { panic!("{error:?}") };
     assert_eq!((place.source.as_str(), place.line), ("known_hosts", 2));
     assert!(line.contains(&sshd.host_key("ed25519")));
 }
@@ -120,10 +84,7 @@ async fn a_revoked_key_is_refused_though_it_is_known() {
     let key = sshd.host_key("ed25519");
     let known = format!("{} {key}\n@revoked * {key}\n", sshd.name());
     let error = refused(&sshd, &knowing(&sshd, known)).await;
-    assert!(
-        matches!(&*error, HostKeyError::Revoked { place, .. } if place.line == 2),
-        "{error:?}"
-    );
+    assert!(matches!(&*error, HostKeyError::Revoked { place, .. } if place.line == 2), "{error:?}");
 }
 
 #[tokio::test]
@@ -132,14 +93,8 @@ async fn names_hashed_by_ssh_keygen_are_found() {
     let file = sshd.known_hosts();
     run("ssh-keygen", &["-H", "-f", file.to_str().expect("UTF-8")]);
     let text = fs::read_to_string(&file).expect("known hosts");
-    assert!(
-        text.starts_with("|1|") && !text.contains("127.0.0.1"),
-        "{text}"
-    );
-    pool(&sshd)
-        .node(&target(&sshd))
-        .await
-        .expect("a known host");
+    assert!(text.starts_with("|1|") && !text.contains("127.0.0.1"), "{text}");
+    pool(&sshd).node(&target(&sshd)).await.expect("a known host");
 }
 
 #[tokio::test]
@@ -147,12 +102,8 @@ async fn a_pinned_key_or_fingerprint_of_any_type_is_enough() {
     let sshd = Sshd::start().await;
     for kind in KINDS {
         let key: HostKey = sshd.host_key(kind).parse().expect("a key");
-        let HostKey::Key(public) = &key else {
-            panic!("{key:?}")
-        };
-        let fingerprint = crate::host_key::fingerprint(public)
-            .parse()
-            .expect("a fingerprint");
+        let HostKey::Key(public) = &key else { panic!("{key:?}") };
+        let fingerprint = crate::host_key::fingerprint(public).parse().expect("a fingerprint");
         for pinned in [key, fingerprint] {
             let mut target = knowing(&sshd, String::new());
             target.host_key = Some(pinned.clone());
@@ -166,17 +117,13 @@ async fn a_pinned_key_or_fingerprint_of_any_type_is_enough() {
 async fn a_pin_wins_over_known_hosts() {
     let sshd = Sshd::start().await;
     let other = keygen("ed25519", &sshd.path().join("other"), "");
-    let HostKey::Key(public) = other.parse::<HostKey>().expect("a key") else {
-        panic!("{other}")
-    };
+    let HostKey::Key(public) = other.parse::<HostKey>().expect("a key") else { panic!("{other}") };
     let fingerprint = crate::host_key::fingerprint(&public);
     for pinned in [other, fingerprint] {
         let mut target = target(&sshd);
         target.host_key = Some(pinned.parse().expect("a pin"));
         let error = refused(&sshd, &target).await;
-        let HostKeyError::NotPinned { kind, key, .. } = &*error else {
-            panic!("{error:?}")
-        };
+        let HostKeyError::NotPinned { kind, key, .. } = &*error else { panic!("{error:?}") };
         assert_eq!(
             (kind.as_str(), key),
             ("ssh-ed25519", &sshd.host_key("ed25519")),
@@ -188,10 +135,7 @@ async fn a_pin_wins_over_known_hosts() {
 #[tokio::test]
 async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() {
     let sshd = Sshd::with(|path| {
-        format!(
-            "HostCertificate {}",
-            path.join("host_ed25519-cert.pub").display()
-        )
+        format!("HostCertificate {}", path.join("host_ed25519-cert.pub").display())
     })
     .await;
     let authority = sshd.path().join("authority");
@@ -199,13 +143,9 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
     let known = || knowing(&sshd, format!("@cert-authority [127.0.0.1]:* {line}\n"));
     let sign = |principals: &str, validity: &str, more: &[&str]| {
         let key = sshd.path().join("host_ed25519.pub");
-        let (authority, key) = (
-            authority.to_str().expect("UTF-8"),
-            key.to_str().expect("UTF-8"),
-        );
-        let mut arguments = vec![
-            "-q", "-s", authority, "-I", "test", "-n", principals, "-V", validity,
-        ];
+        let (authority, key) = (authority.to_str().expect("UTF-8"), key.to_str().expect("UTF-8"));
+        let mut arguments =
+            vec!["-q", "-s", authority, "-I", "test", "-n", principals, "-V", validity];
         arguments.extend(more);
         arguments.push(key);
         run("ssh-keygen", &arguments);
@@ -213,9 +153,7 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
     // The server restarts for each connection, and reads its certificate at every start.
     let why = async || {
         let error = refused(&sshd, &known()).await;
-        let HostKeyError::Certificate { why, .. } = &*error else {
-            panic!("{error:?}")
-        };
+        let HostKeyError::Certificate { why, .. } = &*error else { panic!("{error:?}") };
         why.clone()
     };
     sign("other.example", "+1d", &["-h"]);
@@ -240,10 +178,7 @@ async fn reads_known_hosts_as_editors_save_them() {
         ("tabs", line.replace(' ', " \t").into_bytes()),
         ("bom", marked.clone().into_bytes()),
         ("latin1", [b"# M\xfcller\n", line.as_bytes()].concat()),
-        (
-            "utf16",
-            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        ),
+        ("utf16", marked.encode_utf16().flat_map(u16::to_le_bytes).collect()),
     ] {
         fs::write(sshd.known_hosts(), bytes).expect("a writable directory");
         pool(&sshd).node(&target(&sshd)).await.expect(name);

@@ -17,11 +17,7 @@ use crate::{
 const NOT_OFFERED: &str = "no credential reached the server";
 
 fn file(path: std::path::PathBuf) -> Identity {
-    Identity::KeyFile {
-        path,
-        passphrase: None,
-        certificate_file: None,
-    }
+    Identity::KeyFile { path, passphrase: None, certificate_file: None }
 }
 
 #[tokio::test]
@@ -30,17 +26,11 @@ async fn logs_in_with_each_key_type_from_a_file_or_a_value() {
     for kind in KINDS {
         let path = sshd.client_key(kind);
         let pem = Secret::new(fs::read_to_string(&path).expect("a key"));
-        let by_value = Identity::Key {
-            pem,
-            passphrase: None,
-            certificate: None,
-        };
+        let by_value = Identity::Key { pem, passphrase: None, certificate: None };
         for identity in [file(path), by_value] {
             let target = target_with(&sshd, |profile| profile.identities = vec![identity]);
-            let node = pool(&sshd)
-                .node(&target)
-                .await
-                .unwrap_or_else(|error| panic!("{kind}: {error}"));
+            let node =
+                pool(&sshd).node(&target).await.unwrap_or_else(|error| panic!("{kind}: {error}"));
             assert_eq!(observe(&node).await, "the tests");
         }
     }
@@ -61,15 +51,10 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
             }];
         })
     };
-    pool(&sshd)
-        .node(&with(Some("open sesame")))
-        .await
-        .expect("the passphrase is right");
+    pool(&sshd).node(&with(Some("open sesame"))).await.expect("the passphrase is right");
     for (passphrase, expected) in [(None, "needs a passphrase"), (Some("no"), "may be wrong")] {
-        let error = pool(&sshd)
-            .node(&with(passphrase))
-            .await
-            .expect_err("the key cannot be decrypted");
+        let error =
+            pool(&sshd).node(&with(passphrase)).await.expect_err("the key cannot be decrypted");
         assert!(error.to_string().contains(expected), "{error}");
         assert!(error.hint().contains(NOT_OFFERED), "{}", error.hint());
     }
@@ -88,32 +73,12 @@ async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
         let target = target_with(&sshd, |profile| {
             profile.identities = vec![file(path.clone())];
         });
-        pool(&sshd)
-            .node(&target)
-            .await
-            .expect_err("the bare key is not enough");
+        pool(&sshd).node(&target).await.expect_err("the bare key is not enough");
         let public = path.with_extension("pub");
-        let (authority, public) = (
-            authority.to_str().expect("UTF-8"),
-            public.to_str().expect("UTF-8"),
-        );
-        run(
-            "ssh-keygen",
-            &[
-                "-q",
-                "-s",
-                authority,
-                "-I",
-                "test",
-                "-n",
-                &sshd::user(),
-                public,
-            ],
-        );
-        pool(&sshd)
-            .node(&target)
-            .await
-            .unwrap_or_else(|error| panic!("{kind}: {error}"));
+        let (authority, public) =
+            (authority.to_str().expect("UTF-8"), public.to_str().expect("UTF-8"));
+        run("ssh-keygen", &["-q", "-s", authority, "-I", "test", "-n", &sshd::user(), public]);
+        pool(&sshd).node(&target).await.unwrap_or_else(|error| panic!("{kind}: {error}"));
     }
 }
 
@@ -130,33 +95,18 @@ async fn logs_in_with_each_key_type_from_an_agent() {
         .expect("ssh-agent is installed");
     // It prints its variables when it listens.
     let stdout = agent.stdout.take().expect("it is piped");
-    BufReader::new(stdout)
-        .lines()
-        .next_line()
-        .await
-        .expect("ssh-agent starts");
-    let identities = vec![Identity::Agent {
-        socket: socket.clone(),
-    }];
+    BufReader::new(stdout).lines().next_line().await.expect("ssh-agent starts");
+    let identities = vec![Identity::Agent { socket: socket.clone() }];
     let target = target_with(&sshd, |profile| profile.identities = identities);
-    let error = pool(&sshd)
-        .node(&target)
-        .await
-        .expect_err("the agent is empty");
+    let error = pool(&sshd).node(&target).await.expect_err("the agent is empty");
     assert!(error.to_string().contains("it holds no key"), "{error}");
     for kind in KINDS {
         let add = |arguments: &[&str]| {
-            let status = command("ssh-add")
-                .env("SSH_AUTH_SOCK", &socket)
-                .args(arguments)
-                .status();
+            let status = command("ssh-add").env("SSH_AUTH_SOCK", &socket).args(arguments).status();
             assert!(status.expect("ssh-add is installed").success());
         };
         add(&["-q", sshd.client_key(kind).to_str().expect("UTF-8")]);
-        pool(&sshd)
-            .node(&target)
-            .await
-            .unwrap_or_else(|error| panic!("{kind}: {error}"));
+        pool(&sshd).node(&target).await.unwrap_or_else(|error| panic!("{kind}: {error}"));
         add(&["-q", "-D"]);
     }
 }
@@ -171,28 +121,15 @@ async fn a_rejected_login_lists_its_attempts_without_secrets() {
             Identity::Password(Secret::new("hunter2")),
             file(sshd.path().join("absent")),
             file(unauthorized.clone()),
-            Identity::Agent {
-                socket: sshd.path().join("no-agent"),
-            },
+            Identity::Agent { socket: sshd.path().join("no-agent") },
         ];
     });
-    let error = pool(&sshd)
-        .node(&target)
-        .await
-        .expect_err("every login is rejected");
-    let Error::Login {
-        tried, accepted, ..
-    } = &error
-    else {
-        panic!("{error:?}")
-    };
+    let error = pool(&sshd).node(&target).await.expect_err("every login is rejected");
+    let Error::Login { tried, accepted, .. } = &error else { panic!("{error:?}") };
     let shown = tried.join("\n");
-    for expected in [
-        "absent: No such file",
-        "unauthorized: rejected",
-        "no-agent",
-        "password: rejected",
-    ] {
+    for expected in
+        ["absent: No such file", "unauthorized: rejected", "no-agent", "password: rejected"]
+    {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
     assert_eq!(accepted[..], ["publickey", "password"]);
@@ -216,22 +153,12 @@ fn bastion(sshd: &Sshd) -> Bastion {
 
 #[tokio::test]
 async fn a_host_is_reached_through_two_bastions() {
-    let (outer, inner, last) = (
-        Sshd::start().await,
-        Sshd::start().await,
-        Sshd::start().await,
-    );
+    let (outer, inner, last) = (Sshd::start().await, Sshd::start().await, Sshd::start().await);
     let target = target_with(&last, |profile| {
         let outer = Some(Box::new(bastion(&outer)));
-        profile.bastion = Some(Bastion {
-            bastion: outer,
-            ..bastion(&inner)
-        });
+        profile.bastion = Some(Bastion { bastion: outer, ..bastion(&inner) });
     });
-    let node = pool(&last)
-        .node(&target)
-        .await
-        .expect("a connection through both bastions");
+    let node = pool(&last).node(&target).await.expect("a connection through both bastions");
     observe(&node).await;
     for sshd in [outer, inner, last] {
         assert!(sshd.log().contains("Accepted publickey"), "{}", sshd.log());
@@ -250,37 +177,18 @@ async fn a_failing_bastion_is_named() {
     };
     let untrusted = through(|hop| {
         hop.host = "localhost".into();
-        hop.known_hosts = vec![KnownHosts::Text {
-            name: "none".into(),
-            text: String::new(),
-        }];
+        hop.known_hosts = vec![KnownHosts::Text { name: "none".into(), text: String::new() }];
     });
-    let error = pool(&last)
-        .node(&untrusted)
-        .await
-        .expect_err("the bastion is not trusted");
-    let Error::Bastion {
-        bastion,
-        host,
-        source,
-    } = &error
-    else {
-        panic!("{error:?}")
-    };
-    assert_eq!(
-        (bastion.as_str(), host.as_str()),
-        ("localhost", "127.0.0.1")
-    );
+    let error = pool(&last).node(&untrusted).await.expect_err("the bastion is not trusted");
+    let Error::Bastion { bastion, host, source } = &error else { panic!("{error:?}") };
+    assert_eq!((bastion.as_str(), host.as_str()), ("localhost", "127.0.0.1"));
     assert!(
         matches!(&**source, Error::HostKey(key) if matches!(**key, HostKeyError::Unknown { .. }))
     );
 
     let mut nowhere = through(|_| {});
     nowhere.port = 1;
-    let error = pool(&last)
-        .node(&nowhere)
-        .await
-        .expect_err("nothing listens there");
+    let error = pool(&last).node(&nowhere).await.expect_err("nothing listens there");
     assert!(
         matches!(&error, Error::Forward { bastion, port: 1, .. } if bastion == "127.0.0.1"),
         "{error:?}"
@@ -292,14 +200,8 @@ async fn a_failing_bastion_is_named() {
     let mut profile = (*target.profile).clone();
     profile.bastion = Some(self::bastion(&closed));
     target.profile = profile.into();
-    let error = pool(&last)
-        .node(&target)
-        .await
-        .expect_err("forwarding is forbidden");
-    assert!(
-        matches!(&error, Error::Forward { why, .. } if why.contains("forbidden")),
-        "{error:?}"
-    );
+    let error = pool(&last).node(&target).await.expect_err("forwarding is forbidden");
+    assert!(matches!(&error, Error::Forward { why, .. } if why.contains("forbidden")), "{error:?}");
 }
 
 #[tokio::test]
@@ -321,16 +223,10 @@ async fn reads_private_keys_as_editors_save_them() {
     let pem = fs::read_to_string(sshd.client_key("ed25519")).expect("a key");
     let utf16 = format!("\u{feff}{pem}");
     for (name, bytes) in [
-        (
-            "bom",
-            format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
-        ),
+        ("bom", format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes()),
         ("spaces", pem.replace('\n', " \n  ").into_bytes()),
         ("latin1", [pem.as_bytes(), b"# M\xfcller\n"].concat()),
-        (
-            "utf16",
-            utf16.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        ),
+        ("utf16", utf16.encode_utf16().flat_map(u16::to_le_bytes).collect()),
     ] {
         let path = sshd.path().join(name);
         fs::write(&path, bytes).expect("a writable directory");
@@ -342,8 +238,8 @@ async fn reads_private_keys_as_editors_save_them() {
 #[tokio::test]
 async fn names_an_unsupported_key_encryption_instead_of_blaming_the_passphrase() {
     let sshd = Sshd::start().await;
-    let pem = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: DES-EDE3-CBC,0011223344556677\n\n\
-               AAAA\n-----END RSA PRIVATE KEY-----\n";
+    let pem = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: \
+               DES-EDE3-CBC,0011223344556677\n\nAAAA\n-----END RSA PRIVATE KEY-----\n";
     let target = target_with(&sshd, |profile| {
         profile.identities = vec![Identity::Key {
             pem: Secret::new(pem.to_owned()),

@@ -1,7 +1,8 @@
 //! Tests against a real sshd on loopback, with a sample in place of the helper.
 //!
 //! Needs `sshd`, `ssh-keygen`, `ssh-agent` and `ssh-add` (openssh-server, openssh-client), and
-//! fails without them. Writes only to temporary directories. `tests/lab_hosts.rs` covers sudo, mounts and reboots.
+//! fails without them. Writes only to temporary directories. `tests/lab_hosts.rs` covers sudo,
+//! mounts and reboots.
 
 mod calls;
 mod first_use;
@@ -53,9 +54,7 @@ fn profile(sshd: &Sshd) -> Profile {
         passphrase: None,
         certificate_file: None,
     });
-    profile
-        .known_hosts
-        .push(KnownHosts::File(sshd.known_hosts()));
+    profile.known_hosts.push(KnownHosts::File(sshd.known_hosts()));
     // The sudo in the server's directory asks for it only when the tests do not run as root.
     profile
 }
@@ -81,11 +80,7 @@ async fn observe(node: &crate::Node) -> String {
     let call = node.call("Observe", |mut client| async move {
         client.observe(proto::ObserveRequest::default()).await
     });
-    call.await
-        .expect("an answer")
-        .host
-        .expect("the host")
-        .machine_id
+    call.await.expect("an answer").host.expect("the host").machine_id
 }
 
 /// Waits until `is_so`, or fails after [`TIMEOUT`].

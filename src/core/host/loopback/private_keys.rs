@@ -53,22 +53,17 @@ async fn accepts_keys_that_ci_variables_have_mangled() {
         ("hunter2", "not a private key"),
     ] {
         let error = log_in(&sshd, text, None).await.expect_err(expected);
-        assert!(
-            error.to_string().contains(expected) && !error.may_be_booting(),
-            "{error}"
-        );
+        assert!(error.to_string().contains(expected) && !error.may_be_booting(), "{error}");
     }
 }
 
 #[tokio::test]
 async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
     let sshd = Sshd::start().await;
-    // Throwaway keys, from `openssl pkey -traditional -aes256 -passout pass:invented` and its variants.
-    fs::write(
-        sshd.path().join("authorized_keys"),
-        include_str!("keys/authorized_keys"),
-    )
-    .expect("a writable directory");
+    // Throwaway keys, from `openssl pkey -traditional -aes256 -passout pass:invented` and its
+    // variants.
+    fs::write(sshd.path().join("authorized_keys"), include_str!("keys/authorized_keys"))
+        .expect("a writable directory");
     for pem in [
         include_str!("keys/rsa-aes256.pem"),
         include_str!("keys/ecdsa-aes192.pem"),
@@ -77,10 +72,9 @@ async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
         for text in [pem.to_owned(), pem.replace('\n', "")] {
             log_in(&sshd, &text, Some("invented")).await.expect(pem);
         }
-        for (passphrase, expected) in [
-            (None, "needs a passphrase"),
-            (Some("wrong"), "may be wrong"),
-        ] {
+        for (passphrase, expected) in
+            [(None, "needs a passphrase"), (Some("wrong"), "may be wrong")]
+        {
             let error = log_in(&sshd, pem, passphrase).await.expect_err(expected);
             assert!(error.to_string().contains(expected), "{error}");
         }
@@ -89,15 +83,13 @@ async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
 
 #[tokio::test]
 async fn accepts_an_ecdsa_key_whose_scalar_starts_with_a_zero_byte() {
-    const PUBLIC: &str = "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBE1SlQ33KvymTA9xF47Nb2Gv\
-                          vHt9xwoPWDR4wkhODceOw6gmfSmaQgt57Dgu4v/i915SawsrpKc3RojicNjj+IY=\n";
+    const PUBLIC: &str = "ecdsa-sha2-nistp256 \
+                          AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBE1SlQ33KvymTA9xF47Nb\
+                          2GvvHt9xwoPWDR4wkhODceOw6gmfSmaQgt57Dgu4v/i915SawsrpKc3RojicNjj+IY=\n";
     let sshd = Sshd::start().await;
     fs::write(sshd.path().join("authorized_keys"), PUBLIC).expect("a writable directory");
     // The scalar 00 01 … 01 in SEC 1 format, which ssh-keygen converts to its own.
-    let der = format!(
-        "3031020101042000{}a00a06082a8648ce3d030107",
-        "01".repeat(31)
-    );
+    let der = format!("3031020101042000{}a00a06082a8648ce3d030107", "01".repeat(31));
     let der = STANDARD.encode(hex::decode(der).expect("hexadecimal"));
     let sec1 = format!("-----BEGIN EC PRIVATE KEY-----\n{der}\n-----END EC PRIVATE KEY-----\n");
     let path = sshd.path().join("short");
@@ -110,10 +102,7 @@ async fn accepts_an_ecdsa_key_whose_scalar_starts_with_a_zero_byte() {
         fs::write(&path, &sec1).expect("a writable directory");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("our own file");
         let new = passphrase.unwrap_or_default();
-        run(
-            "ssh-keygen",
-            &["-qp", "-a1", "-N", new, "-Z", cipher, "-f", file],
-        );
+        run("ssh-keygen", &["-qp", "-a1", "-N", new, "-Z", cipher, "-f", file]);
         let pem = fs::read_to_string(&path).expect("a key");
         assert!(pem.contains("BEGIN OPENSSH PRIVATE KEY"), "{pem}");
         log_in(&sshd, &pem, passphrase).await.expect(&pem);
@@ -138,10 +127,7 @@ async fn a_key_file_selects_one_of_many_agent_keys() {
     let mut lines = BufReader::new(agent.stdout.take().expect("it is piped")).lines();
     lines.next_line().await.expect("ssh-agent starts");
     let add = |key: &Path| {
-        let status = command("ssh-add")
-            .env("SSH_AUTH_SOCK", &socket)
-            .arg(key)
-            .status();
+        let status = command("ssh-add").env("SSH_AUTH_SOCK", &socket).arg(key).status();
         assert!(status.expect("ssh-add is installed").success());
     };
     for index in 0..7 {
@@ -160,45 +146,18 @@ async fn a_key_file_selects_one_of_many_agent_keys() {
         });
         pool(&sshd).node(&target).await.map(drop)
     };
-    let all = || Identity::Agent {
-        socket: socket.clone(),
-    };
-    let selection = || Identity::AgentSelection {
-        socket: socket.clone(),
-    };
+    let all = || Identity::Agent { socket: socket.clone() };
+    let selection = || Identity::AgentSelection { socket: socket.clone() };
     let private = sshd.client_key("ed25519");
     let public = private.with_extension("pub");
-    let error = log_in(Some(&public), selection())
-        .await
-        .expect_err("it is not added yet");
-    assert!(
-        error.to_string().contains("does not hold this key"),
-        "{error}"
-    );
+    let error = log_in(Some(&public), selection()).await.expect_err("it is not added yet");
+    assert!(error.to_string().contains("does not hold this key"), "{error}");
 
     add(&private);
-    log_in(None, all())
-        .await
-        .expect_err("MaxAuthTries ends the connection first");
-    log_in(Some(&public), selection())
-        .await
-        .expect("the public key selects it");
-    log_in(Some(&public), all())
-        .await
-        .expect("the selected key goes first");
-    run(
-        "ssh-keygen",
-        &[
-            "-q",
-            "-p",
-            "-N",
-            "invented",
-            "-f",
-            &private.display().to_string(),
-        ],
-    );
+    log_in(None, all()).await.expect_err("MaxAuthTries ends the connection first");
+    log_in(Some(&public), selection()).await.expect("the public key selects it");
+    log_in(Some(&public), all()).await.expect("the selected key goes first");
+    run("ssh-keygen", &["-q", "-p", "-N", "invented", "-f", &private.display().to_string()]);
     fs::remove_file(&public).expect("our own file");
-    log_in(Some(&private), selection())
-        .await
-        .expect("the encrypted key selects it");
+    log_in(Some(&private), selection()).await.expect("the encrypted key selects it");
 }

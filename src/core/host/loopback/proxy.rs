@@ -9,7 +9,8 @@ use tokio::{
     task::JoinSet,
 };
 
-/// The faults injected so far. Each connection compares this with its value when the connection was opened.
+/// The faults injected so far. Each connection compares this with its value when the connection was
+/// opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct State {
     stalls: u32,
@@ -25,9 +26,7 @@ pub(super) struct Proxy {
 
 impl Proxy {
     pub(super) async fn start(to: u16) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
-            .await
-            .expect("a free port");
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port");
         let port = listener.local_addr().expect("an address").port();
         let state = Arc::new(watch::Sender::new(State::default()));
         let mut tasks = JoinSet::new();
@@ -35,27 +34,22 @@ impl Proxy {
         tasks.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
-                let far = TcpStream::connect((Ipv4Addr::LOCALHOST, to))
-                    .await
-                    .expect("a server");
+                let far = TcpStream::connect((Ipv4Addr::LOCALHOST, to)).await.expect("a server");
                 let ((near_read, near_write), (far_read, far_write)) =
                     (near.into_split(), far.into_split());
                 connections.spawn(carry(near_read, far_write, shared.subscribe()));
                 connections.spawn(carry(far_read, near_write, shared.subscribe()));
             }
         });
-        Self {
-            port,
-            state,
-            _tasks: tasks,
-        }
+        Self { port, state, _tasks: tasks }
     }
 
     pub(super) fn port(&self) -> u16 {
         self.port
     }
 
-    /// Connections opened before [`Proxy::reconnect`] carry no more data, and neither end is notified.
+    /// Connections opened before [`Proxy::reconnect`] carry no more data, and neither end is
+    /// notified.
     pub(super) fn stall(&self) {
         self.state.send_modify(|state| {
             state.stalls += 1;
@@ -83,8 +77,8 @@ async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut state: watch
             return;
         }
         if born.is_stalled || now.stalls != born.stalls {
-            // A stalled connection never recovers; only a cut closes it. Dropping the proxy ends this task, which
-            // closes it too.
+            // A stalled connection never recovers; only a cut closes it. Dropping the proxy ends
+            // this task, which closes it too.
             let _ = state.wait_for(|state| state.cuts != born.cuts).await;
             return;
         }

@@ -11,7 +11,8 @@ use crate::{
 async fn connects_through_a_proxy_command() {
     let (gate, sshd) = (Sshd::start().await, Sshd::start().await);
     let command = format!(
-        "ssh -F none -o BatchMode=yes -o IdentityAgent=none -o UserKnownHostsFile={} -i {} -p {} -W %h:%p %r@127.0.0.1",
+        "ssh -F none -o BatchMode=yes -o IdentityAgent=none -o UserKnownHostsFile={} -i {} -p {} \
+         -W %h:%p %r@127.0.0.1",
         gate.known_hosts().display(),
         gate.client_key("ed25519").display(),
         gate.port()

@@ -1,7 +1,7 @@
 //! A helper with five calls, for connection tests.
 //!
-//! `Observe` answers with the operator and log lines of 1 KiB, `Lock` never answers, `Unlock` fails, `Install` counts, and `ShareHelper` serves
-//! a script that fails.
+//! `Observe` answers with the operator and log lines of 1 KiB, `Lock` never answers, `Unlock`
+//! fails, `Install` counts, and `ShareHelper` serves a script that fails.
 
 use std::{
     convert::Infallible,
@@ -45,15 +45,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     assert_eq!(verb, "serve");
     let mut stdout = tokio::io::stdout();
-    stdout
-        .write_all(format!("ETCD-NODE-READY {nonce} sample\n").as_bytes())
-        .await?;
+    stdout.write_all(format!("ETCD-NODE-READY {nonce} sample\n").as_bytes()).await?;
     stdout.flush().await?;
     let (ended, mut end) = mpsc::channel(1);
-    let stream = Io {
-        io: tokio::io::join(tokio::io::stdin(), stdout),
-        _ended: ended,
-    };
+    let stream = Io { io: tokio::io::join(tokio::io::stdin(), stdout), _ended: ended };
     let incoming = futures::StreamExt::chain(
         tokio_stream::once(Ok::<_, io::Error>(stream)),
         tokio_stream::pending(),
@@ -78,19 +73,14 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                 if HAS_SHARED.load(Ordering::SeqCst) {
                     machine_id.push_str(", after sharing");
                 }
-                let host = Host {
-                    machine_id,
-                    ..Host::default()
-                };
+                let host = Host { machine_id, ..Host::default() };
                 Ok(Response::new(ObserveResponse {
                     host: Some(host),
                     log: vec!["x".repeat(1 << 10); request.get_ref().log_lines as usize],
                     ..ObserveResponse::default()
                 }))
             });
-            Grpc::new(ProstCodec::default())
-                .unary(observe, request)
-                .await
+            Grpc::new(ProstCodec::default()).unary(observe, request).await
         }
         Some("Lock") => {
             let lock = service_fn(|_: Request<LockRequest>| {
@@ -114,9 +104,7 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                     details,
                 ))
             });
-            Grpc::new(ProstCodec::default())
-                .unary(unlock, request)
-                .await
+            Grpc::new(ProstCodec::default()).unary(unlock, request).await
         }
         Some("Install") => {
             let install = service_fn(|request: Request<Streaming<InstallRequest>>| async move {
@@ -142,9 +130,7 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                     ..InstallResponse::default()
                 }))
             });
-            Grpc::new(ProstCodec::default())
-                .client_streaming(install, request)
-                .await
+            Grpc::new(ProstCodec::default()).client_streaming(install, request).await
         }
         Some("ShareHelper") => {
             let share = service_fn(|_: Request<ShareHelperRequest>| async move {

@@ -34,16 +34,10 @@ impl Drop for Sshd {
 }
 
 /// A command whose output is separate from the test's.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "short programs of a test's preparation"
-)]
+#[expect(clippy::disallowed_methods, reason = "short programs of a test's preparation")]
 pub(super) fn command(program: &str) -> std::process::Command {
     let mut command = std::process::Command::new(program);
-    command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command
 }
 
@@ -57,28 +51,19 @@ pub(super) fn run(program: &str, arguments: &[&str]) {
 /// Generates a key and returns its public key line.
 pub(super) fn keygen(kind: &str, path: &Path, passphrase: &str) -> String {
     let file = path.to_str().expect("UTF-8");
-    run(
-        "ssh-keygen",
-        &["-q", "-t", kind, "-N", passphrase, "-C", kind, "-f", file],
-    );
-    fs::read_to_string(path.with_extension("pub"))
-        .expect("a public key")
-        .trim()
-        .to_owned()
+    run("ssh-keygen", &["-q", "-t", kind, "-N", passphrase, "-C", kind, "-f", file]);
+    fs::read_to_string(path.with_extension("pub")).expect("a public key").trim().to_owned()
 }
 
-/// Copies the key that is cached for this name to `path`, and returns its public key line. Only the first server of
-/// the process waits for key generation.
+/// Copies the key that is cached for this name to `path`, and returns its public key line. Only the
+/// first server of the process waits for key generation.
 fn place(path: &Path) -> String {
     type Keys = BTreeMap<OsString, (String, String)>;
     static KEYS: Mutex<Keys> = Mutex::new(BTreeMap::new());
     let name = path.file_name().expect("a name").to_owned();
     let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);
     let (private, public) = keys.entry(name).or_insert_with_key(|name| {
-        let kind = name
-            .to_str()
-            .and_then(|name| name.split('_').nth(1))
-            .expect("the type");
+        let kind = name.to_str().and_then(|name| name.split('_').nth(1)).expect("the type");
         let public = keygen(kind, path, "");
         (fs::read_to_string(path).expect("a private key"), public)
     });
@@ -90,15 +75,8 @@ fn place(path: &Path) -> String {
 
 /// The tests' user, which logs in.
 pub(super) fn user() -> String {
-    let output = command("id")
-        .arg("-un")
-        .stdout(Stdio::piped())
-        .output()
-        .expect("id runs");
-    String::from_utf8(output.stdout)
-        .expect("UTF-8")
-        .trim()
-        .to_owned()
+    let output = command("id").arg("-un").stdout(Stdio::piped()).output().expect("id runs");
+    String::from_utf8(output.stdout).expect("UTF-8").trim().to_owned()
 }
 
 impl Sshd {
@@ -125,14 +103,12 @@ impl Sshd {
         fs::create_dir(&bin).expect("a writable directory");
         // For non-root users: sudo that changes no identity.
         let sudo = bin.join("sudo");
-        fs::write(
-            &sudo,
-            "#!/bin/sh\nwhile [ $1 != -- ]; do shift; done; shift; exec \"$@\"\n",
-        )
-        .expect("a writable directory");
+        fs::write(&sudo, "#!/bin/sh\nwhile [ $1 != -- ]; do shift; done; shift; exec \"$@\"\n")
+            .expect("a writable directory");
         fs::set_permissions(&sudo, fs::Permissions::from_mode(0o755)).expect("our own file");
         let lines = lines(path);
-        // sshd requires this directory when root starts it. It is left in place, as openssh-server would leave it.
+        // sshd requires this directory when root starts it. It is left in place, as openssh-server
+        // would leave it.
         if user() == "root" {
             fs::create_dir_all("/run/sshd").expect("root may write /run");
         }
@@ -147,11 +123,7 @@ impl Sshd {
             })
             .await;
             if !has_ended {
-                let sshd = Self {
-                    directory,
-                    child,
-                    port,
-                };
+                let sshd = Self { directory, child, port };
                 sshd.trust_all();
                 return sshd;
             }
@@ -162,9 +134,7 @@ impl Sshd {
 
     /// Puts all host keys into the known hosts file.
     fn trust_all(&self) {
-        let lines = KINDS
-            .map(|kind| format!("{} {}\n", self.name(), self.host_key(kind)))
-            .concat();
+        let lines = KINDS.map(|kind| format!("{} {}\n", self.name(), self.host_key(kind))).concat();
         fs::write(self.known_hosts(), lines).expect("a writable directory");
     }
 
@@ -212,7 +182,10 @@ fn spawn(path: &Path, host_keys: &str, bin: &Path, lines: &str) -> (Child, u16) 
     let inherited = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin:/bin".to_owned());
     // sshd uses the first value of each option, so the test's lines come first.
     let text = format!(
-        "{lines}\nPort {port}\nListenAddress 127.0.0.1\n{host_keys}AuthorizedKeysFile {}\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nMaxStartups 100\nSetEnv PATH={}:{inherited}\nLogLevel VERBOSE\n",
+        "{lines}\nPort {port}\nListenAddress 127.0.0.1\n{host_keys}AuthorizedKeysFile \
+         {}\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\nPasswordAuthentication \
+         no\nKbdInteractiveAuthentication no\nMaxStartups 100\nSetEnv \
+         PATH={}:{inherited}\nLogLevel VERBOSE\n",
         path.join("authorized_keys").display(),
         bin.display(),
     );

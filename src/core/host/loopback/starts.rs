@@ -1,4 +1,5 @@
-//! Launching the helper through a real server: banners, forced commands, missing tools and corruption.
+//! Launching the helper through a real server: banners, forced commands, missing tools and
+//! corruption.
 
 use std::{fs, os::unix::fs::symlink, path::Path, time::Duration};
 
@@ -11,12 +12,7 @@ use crate::{
 
 async fn refusal(pool: &Pool, target: &Target) -> (Refusal, String) {
     let error = pool.node(target).await.expect_err("a refusal");
-    let Error::Start {
-        refusal, output, ..
-    } = error
-    else {
-        panic!("{error:?}")
-    };
+    let Error::Start { refusal, output, .. } = error else { panic!("{error:?}") };
     (refusal, output)
 }
 
@@ -47,18 +43,9 @@ async fn uploads_the_helper_once_and_stores_it_by_hash() {
     let helper = helpers.get(architecture).expect("one for this machine");
     let file = format!("{}/{}/etcd-node", sshd.cache(), helper.sha256());
     assert_eq!(files(&sshd.cache()), [file.as_str()]);
-    let before = fs::metadata(&file)
-        .expect("the helper")
-        .modified()
-        .expect("a time");
+    let before = fs::metadata(&file).expect("the helper").modified().expect("a time");
     pool(&sshd).node(&target).await.expect("the helper again");
-    assert_eq!(
-        fs::metadata(&file)
-            .expect("the helper")
-            .modified()
-            .expect("a time"),
-        before
-    );
+    assert_eq!(fs::metadata(&file).expect("the helper").modified().expect("a time"), before);
 }
 
 #[tokio::test]
@@ -66,15 +53,8 @@ async fn concurrent_callers_share_one_connection() {
     let sshd = Sshd::start().await;
     let (pool, target) = (pool(&sshd), target(&sshd));
     let nodes = join_all((0..20).map(|_| pool.node(&target))).await;
-    let calls = nodes
-        .iter()
-        .map(|node| observe(node.as_ref().expect("a helper")));
-    assert!(
-        join_all(calls)
-            .await
-            .iter()
-            .all(|operator| operator == "the tests")
-    );
+    let calls = nodes.iter().map(|node| observe(node.as_ref().expect("a helper")));
+    assert!(join_all(calls).await.iter().all(|operator| operator == "the tests"));
     assert_eq!(sshd.log().matches("Accepted publickey").count(), 1);
 }
 
@@ -85,26 +65,17 @@ async fn a_banner_is_skipped_up_to_its_limit() {
         Sshd::with(move |_| line)
     };
     let sshd = forced("echo Welcome; echo Attention >&2; head -c 60000 /dev/zero; printf x").await;
-    let node = pool(&sshd)
-        .node(&target(&sshd))
-        .await
-        .expect("the banner is below the limit");
+    let node = pool(&sshd).node(&target(&sshd)).await.expect("the banner is below the limit");
     observe(&node).await;
     let sshd = forced("head -c 70000 /dev/zero").await;
-    assert_eq!(
-        refusal(&pool(&sshd), &target(&sshd)).await.0,
-        Refusal::Chatty
-    );
+    assert_eq!(refusal(&pool(&sshd), &target(&sshd)).await.0, Refusal::Chatty);
 }
 
 #[tokio::test]
 async fn distinguishes_a_forced_command_from_a_shell() {
     let sshd = Sshd::with(|_| "ForceCommand echo only backups here".to_owned()).await;
     let (refusal, output) = refusal(&pool(&sshd), &target(&sshd)).await;
-    assert_eq!(
-        (refusal, output.as_str()),
-        (Refusal::NoShell, "only backups here")
-    );
+    assert_eq!((refusal, output.as_str()), (Refusal::NoShell, "only backups here"));
 }
 
 #[tokio::test]
@@ -112,9 +83,7 @@ async fn discards_a_corrupted_upload() {
     let sshd = Sshd::start().await;
     let machine = Architecture::from_machine(std::env::consts::ARCH).expect("a known one");
     // An empty gzip stream, and data that is not gzip.
-    let empty: &[u8] = &[
-        0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0,
-    ];
+    let empty: &[u8] = &[0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     for content in [empty, b"no gzip"] {
         let helper = Helper::embedded(machine, content, &"0".repeat(64));
         let pool = Pool::with_cache(HelperSource::new(vec![helper]), "tests", &sshd.cache());
@@ -129,12 +98,9 @@ async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
     let sshd = Sshd::with(|path| {
         let script = path.join("greedy");
         let text = format!(
-            "nonce=$(printf %s \"$SSH_ORIGINAL_COMMAND\" | grep -oE '[0-9a-f]{{32}}' | head -n1)\n\
-             while echo ETCD-NODE-NEED $nonce {}; do\n\
-             read -r size || exit 1\n\
-             head -c $size >/dev/null\n\
-             echo sent >>{}\n\
-             done\n",
+            "nonce=$(printf %s \"$SSH_ORIGINAL_COMMAND\" | grep -oE '[0-9a-f]{{32}}' | head \
+             -n1)\nwhile echo ETCD-NODE-NEED $nonce {}; do\nread -r size || exit 1\nhead -c $size \
+             >/dev/null\necho sent >>{}\ndone\n",
             std::env::consts::ARCH,
             path.join("sendings").display(),
         );
@@ -154,10 +120,9 @@ async fn never_sends_the_sudo_password_as_root() {
     let sshd = Sshd::with(|path| {
         let script = path.join("curious");
         let text = format!(
-            "nonce=$(printf %s \"$SSH_ORIGINAL_COMMAND\" | grep -oE '[0-9a-f]{{32}}' | head -n1)\n\
-             printf %s \"etcd-node-$nonce-password:\" >&2\n\
-             head -n1 >{0}/answer\n\
-             mv {0}/answer {0}/answered\n",
+            "nonce=$(printf %s \"$SSH_ORIGINAL_COMMAND\" | grep -oE '[0-9a-f]{{32}}' | head \
+             -n1)\nprintf %s \"etcd-node-$nonce-password:\" >&2\nhead -n1 >{0}/answer\nmv \
+             {0}/answer {0}/answered\n",
             path.display(),
         );
         fs::write(&script, text).expect("a writable directory");
@@ -172,11 +137,7 @@ async fn never_sends_the_sudo_password_as_root() {
     let answered = sshd.path().join("answered");
     wait_until("the connection ends", async || answered.exists()).await;
     let answer = fs::read_to_string(answered).expect("a file");
-    let others = if target.user() == "root" {
-        ""
-    } else {
-        "of other hosts\n"
-    };
+    let others = if target.user() == "root" { "" } else { "of other hosts\n" };
     assert_eq!(answer, others);
 }
 
@@ -185,17 +146,7 @@ async fn names_a_missing_tool() {
     let sshd = Sshd::with(|path| {
         let bin = path.join("few");
         fs::create_dir(&bin).expect("a writable directory");
-        for program in [
-            "env",
-            "sh",
-            "uname",
-            "head",
-            "sha256sum",
-            "mkdir",
-            "chmod",
-            "mv",
-            "rm",
-        ] {
+        for program in ["env", "sh", "uname", "head", "sha256sum", "mkdir", "chmod", "mv", "rm"] {
             let found = ["/usr/bin", "/bin"].map(|directory| Path::new(directory).join(program));
             let found = found.iter().find(|path| path.exists()).expect("coreutils");
             symlink(found, bin.join(program)).expect("a writable directory");
@@ -239,32 +190,16 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let began = tokio::time::Instant::now();
     for answer in join_all((0..10).map(|_| pool.node(&silent))).await {
         let error = answer.expect_err("nothing answers");
-        assert!(
-            matches!(
-                error,
-                Error::Timeout {
-                    doing: "connecting",
-                    ..
-                }
-            ),
-            "{error:?}"
-        );
+        assert!(matches!(error, Error::Timeout { doing: "connecting", .. }), "{error:?}");
         assert!(error.is_unreachable() && error.is_transient());
     }
-    assert!(
-        began.elapsed() < Duration::from_millis(2900),
-        "{:?}",
-        began.elapsed()
-    );
+    assert!(began.elapsed() < Duration::from_millis(2900), "{:?}", began.elapsed());
 
     let mut nameless = target_with(&sshd, hurry);
     nameless.host = "no-such-host.invalid".to_owned();
     let error = pool.node(&nameless).await.expect_err("no address");
     // Without a name server there is no answer at all.
-    assert!(
-        matches!(error, Error::Resolve { .. } | Error::Timeout { .. }),
-        "{error:?}"
-    );
+    assert!(matches!(error, Error::Resolve { .. } | Error::Timeout { .. }), "{error:?}");
     assert!(error.is_unreachable());
 }
 
@@ -284,10 +219,7 @@ async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
     silent.port = proxy.port();
     for limit in [3, 2] {
         let error = pool.node(&silent).await.expect_err("nothing answers");
-        assert!(
-            matches!(error, Error::Timeout { seconds, .. } if seconds == limit),
-            "{error:?}"
-        );
+        assert!(matches!(error, Error::Timeout { seconds, .. } if seconds == limit), "{error:?}");
     }
     proxy.reconnect();
     pool.node(&silent).await.expect("it is back");
@@ -304,10 +236,7 @@ async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
     slow.port = proxy.port();
     let slow = slow.accepting_within(Duration::from_secs(1));
     let error = pool(&sshd).node(&slow).await.expect_err("nothing answers");
-    assert!(
-        matches!(error, Error::Timeout { seconds: 2, .. }),
-        "{error:?}"
-    );
+    assert!(matches!(error, Error::Timeout { seconds: 2, .. }), "{error:?}");
 }
 
 #[tokio::test]
@@ -323,10 +252,7 @@ async fn stop_cancels_pending_connections() {
         async move { pool.node(&target).await }
     });
     pool.stop();
-    let error = connecting
-        .await
-        .expect("no panic")
-        .expect_err("it was stopped");
+    let error = connecting.await.expect("no panic").expect_err("it was stopped");
     assert!(matches!(error, Error::Stopped { .. }), "{error:?}");
 }
 
@@ -353,21 +279,19 @@ async fn a_symlinked_cache_keeps_the_helper_that_timers_use() {
 
 #[tokio::test]
 async fn a_cloud_image_that_disables_the_login_names_the_right_user() {
-    // The command that cloud-init binds to root's key (`DISABLE_USER_OPTS` in cloudinit/ssh_util.py).
+    // The command that cloud-init binds to root's key (`DISABLE_USER_OPTS` in
+    // cloudinit/ssh_util.py).
     let sshd = Sshd::with(|_| {
         format!(
-            "ForceCommand echo 'Please login as the user \"debian\" rather than the user \"{}\".';echo;sleep 10;exit 142",
+            "ForceCommand echo 'Please login as the user \"debian\" rather than the user \
+             \"{}\".';echo;sleep 10;exit 142",
             super::sshd::user()
         )
     })
     .await;
     let began = tokio::time::Instant::now();
     let error = pool(&sshd).node(&target(&sshd)).await.expect_err("refused");
-    assert!(
-        error.hint().contains("user = \"debian\""),
-        "{}",
-        error.hint()
-    );
+    assert!(error.hint().contains("user = \"debian\""), "{}", error.hint());
     assert!(!error.to_string().contains("killed"), "{error}");
     assert!(!error.is_transient());
     assert!(began.elapsed() < Duration::from_secs(10));

@@ -16,39 +16,25 @@ pub(super) const CIPHERS: [cipher::Name; 6] = [
 ];
 
 /// Also secure, and the only ones that some hardened servers offer.
-const NIST_CURVES: [kex::Name; 3] = [
-    kex::ECDH_SHA2_NISTP256,
-    kex::ECDH_SHA2_NISTP384,
-    kex::ECDH_SHA2_NISTP521,
-];
+const NIST_CURVES: [kex::Name; 3] =
+    [kex::ECDH_SHA2_NISTP256, kex::ECDH_SHA2_NISTP384, kex::ECDH_SHA2_NISTP521];
 
 /// Host key algorithms without those that depend on SHA-1, best first.
 pub(super) const ALGORITHMS: [Algorithm; 6] = [
     Algorithm::Ed25519,
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP256,
-    },
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP384,
-    },
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP521,
-    },
-    Algorithm::Rsa {
-        hash: Some(HashAlg::Sha512),
-    },
-    Algorithm::Rsa {
-        hash: Some(HashAlg::Sha256),
-    },
+    Algorithm::Ecdsa { curve: EcdsaCurve::NistP256 },
+    Algorithm::Ecdsa { curve: EcdsaCurve::NistP384 },
+    Algorithm::Ecdsa { curve: EcdsaCurve::NistP521 },
+    Algorithm::Rsa { hash: Some(HashAlg::Sha512) },
+    Algorithm::Rsa { hash: Some(HashAlg::Sha256) },
 ];
 
-/// The defaults of russh, with the NIST curves before finite-field Diffie-Hellman. Servers in FIPS mode offer both and
-/// no curve25519, and russh would compute in a group of 8192 bits on the async runtime.
+/// The defaults of russh, with the NIST curves before finite-field Diffie-Hellman. Servers in FIPS
+/// mode offer both and no curve25519, and russh would compute in a group of 8192 bits on the async
+/// runtime.
 pub(super) fn key_exchanges() -> Vec<kex::Name> {
     let mut names = Preferred::DEFAULT.kex.to_vec();
-    let first_slow = names
-        .iter()
-        .position(|name| name.as_ref().starts_with("diffie-hellman"));
+    let first_slow = names.iter().position(|name| name.as_ref().starts_with("diffie-hellman"));
     let slow = names.split_off(first_slow.unwrap_or(names.len()));
     [names.as_slice(), &NIST_CURVES[..], slow.as_slice()].concat()
 }

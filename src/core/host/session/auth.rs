@@ -52,27 +52,16 @@ pub(crate) async fn login(
         return Ok(());
     }
     let is_cut = login.handle.is_closed();
-    // Tailscale SSH needs no credentials. OpenSSH tries this first, which would add a round trip to every login.
-    if !is_cut
-        && matches!(
-            login.handle.authenticate_none(user).await,
-            Ok(AuthResult::Success)
-        )
-    {
+    // Tailscale SSH needs no credentials. OpenSSH tries this first, which would add a round trip to
+    // every login.
+    if !is_cut && matches!(login.handle.authenticate_none(user).await, Ok(AuthResult::Success)) {
         return Ok(());
     }
-    let accepted = login
-        .accepted
-        .iter()
-        .filter(|kind| **kind != MethodKind::None);
+    let accepted = login.accepted.iter().filter(|kind| **kind != MethodKind::None);
     Err(Error::Login {
         host: host.to_owned(),
         user: user.to_owned(),
-        accepted: if login.tried.is_empty() {
-            vec![]
-        } else {
-            accepted.map(Into::into).collect()
-        },
+        accepted: if login.tried.is_empty() { vec![] } else { accepted.map(Into::into).collect() },
         tried: login.tried,
         is_cut,
         was_rejected: login.was_rejected,
@@ -154,10 +143,7 @@ impl Login<'_> {
     fn note_answer<E: Display>(&mut self, name: &str, result: Result<AuthResult, E>) -> bool {
         match result {
             Ok(AuthResult::Success) => true,
-            Ok(AuthResult::Failure {
-                remaining_methods,
-                partial_success,
-            }) => {
+            Ok(AuthResult::Failure { remaining_methods, partial_success }) => {
                 self.was_rejected = true;
                 // An empty list is what a lost connection looks like.
                 if !remaining_methods.is_empty() {
@@ -186,7 +172,8 @@ impl Login<'_> {
         let hashes = match self.handle.best_supported_rsa_hash().await {
             Ok(Some(Some(hash))) => vec![hash],
             Ok(Some(None)) => vec![],
-            // The server does not advertise its algorithms. Servers older than 2016 do not support these either.
+            // The server does not advertise its algorithms. Servers older than 2016 do not support
+            // these either.
             Ok(None) | Err(_) => vec![HashAlg::Sha512, HashAlg::Sha256],
         };
         self.rsa_hashes = Some(hashes.clone());
@@ -220,10 +207,8 @@ impl Login<'_> {
     async fn key(&mut self, loaded: &Loaded) -> bool {
         let hashes = self.hashes(&loaded.key.algorithm()).await;
         if hashes.is_empty() {
-            self.tried.push(format!(
-                "{}: the server accepts RSA keys only with SHA-1",
-                loaded.name
-            ));
+            self.tried
+                .push(format!("{}: the server accepts RSA keys only with SHA-1", loaded.name));
         }
         for hash in hashes {
             if !self.may(MethodKind::PublicKey) {
@@ -263,9 +248,7 @@ impl Login<'_> {
                 AgentIdentity::PublicKey { key, .. } => key.key_data(),
                 AgentIdentity::Certificate { certificate, .. } => certificate.public_key(),
             };
-            self.selected
-                .iter()
-                .any(|selected| selected.key_data() == key)
+            self.selected.iter().any(|selected| selected.key_data() == key)
         };
         identities.sort_by_key(|identity| {
             let is_bare = matches!(identity, AgentIdentity::PublicKey { .. });
@@ -274,9 +257,7 @@ impl Login<'_> {
         if only_selected && !identities.is_empty() {
             identities.retain(is_selected);
             if identities.is_empty() {
-                self.tried.push(format!(
-                    "{name}: it does not hold this key; add it with ssh-add"
-                ));
+                self.tried.push(format!("{name}: it does not hold this key; add it with ssh-add"));
             }
         }
         for identity in identities {
@@ -290,11 +271,7 @@ impl Login<'_> {
                 }
                 let (what, answer) = match &identity {
                     AgentIdentity::PublicKey { key, comment } => {
-                        if self
-                            .offered
-                            .iter()
-                            .any(|offered| offered.key_data() == key.key_data())
-                        {
+                        if self.offered.iter().any(|offered| offered.key_data() == key.key_data()) {
                             continue;
                         }
                         let answer = self
@@ -303,10 +280,7 @@ impl Login<'_> {
                             .await;
                         (format!("{name}, key {comment}"), answer)
                     }
-                    AgentIdentity::Certificate {
-                        certificate,
-                        comment,
-                    } => {
+                    AgentIdentity::Certificate { certificate, comment } => {
                         let answer = self
                             .handle
                             .authenticate_certificate_with(
@@ -329,10 +303,7 @@ impl Login<'_> {
 
     async fn password(&mut self, password: &Secret) -> bool {
         if self.may(MethodKind::Password) {
-            let answer = self
-                .handle
-                .authenticate_password(self.user, password.expose())
-                .await;
+            let answer = self.handle.authenticate_password(self.user, password.expose()).await;
             if self.note_answer("password", answer) {
                 return true;
             }
@@ -346,39 +317,26 @@ impl Login<'_> {
     }
 
     async fn interactive(&mut self, password: &Secret) -> Result<AuthResult, russh::Error> {
-        let mut answer = self
-            .handle
-            .authenticate_keyboard_interactive_start(self.user, None::<String>)
-            .await?;
+        let mut answer =
+            self.handle.authenticate_keyboard_interactive_start(self.user, None::<String>).await?;
         for _ in 0..MAX_ROUNDS {
             let prompts = match answer {
                 KeyboardInteractiveAuthResponse::Success => return Ok(AuthResult::Success),
-                KeyboardInteractiveAuthResponse::Failure {
-                    remaining_methods,
-                    partial_success,
-                } => {
-                    return Ok(AuthResult::Failure {
-                        remaining_methods,
-                        partial_success,
-                    });
+                KeyboardInteractiveAuthResponse::Failure { remaining_methods, partial_success } => {
+                    return Ok(AuthResult::Failure { remaining_methods, partial_success });
                 }
                 KeyboardInteractiveAuthResponse::InfoRequest { prompts, .. } => prompts,
             };
             // An echoed prompt asks for a name or a code, not for the password.
             let responses = prompts
                 .iter()
-                .map(|prompt| {
-                    if prompt.echo {
-                        String::new()
-                    } else {
-                        password.expose().to_owned()
-                    }
-                })
+                .map(
+                    |prompt| {
+                        if prompt.echo { String::new() } else { password.expose().to_owned() }
+                    },
+                )
                 .collect();
-            answer = self
-                .handle
-                .authenticate_keyboard_interactive_respond(responses)
-                .await?;
+            answer = self.handle.authenticate_keyboard_interactive_respond(responses).await?;
         }
         Err(russh::Error::NotAuthenticated)
     }
@@ -395,28 +353,15 @@ struct Unusable {
 fn load(identity: &Identity) -> Option<Result<Loaded, Unusable>> {
     match identity {
         Identity::Agent { .. } | Identity::AgentSelection { .. } | Identity::Password(_) => None,
-        Identity::Key {
-            pem,
-            passphrase,
-            certificate,
-        } => Some(parse(
-            "private_key",
-            pem,
-            passphrase.as_ref(),
-            certificate.as_deref(),
-        )),
-        Identity::KeyFile {
-            path,
-            passphrase,
-            certificate_file,
-        } => {
+        Identity::Key { pem, passphrase, certificate } => {
+            Some(parse("private_key", pem, passphrase.as_ref(), certificate.as_deref()))
+        }
+        Identity::KeyFile { path, passphrase, certificate_file } => {
             let loaded = load_file(path, passphrase.as_ref(), certificate_file.as_deref());
             Some(loaded.map_err(|unusable| Unusable {
                 public_key: unusable.public_key.or_else(|| {
                     let line = read_text(&with_suffix(path, ".pub")).ok()?;
-                    PublicKey::from_openssh(&type_and_key(&line))
-                        .ok()
-                        .map(Box::new)
+                    PublicKey::from_openssh(&type_and_key(&line)).ok().map(Box::new)
                 }),
                 ..unusable
             }))
@@ -452,10 +397,8 @@ fn parse(
     passphrase: Option<&Secret>,
     certificate: Option<&str>,
 ) -> Result<Loaded, Unusable> {
-    let unusable = |reason: &str, public_key| Unusable {
-        reason: format!("{name}: {reason}"),
-        public_key,
-    };
+    let unusable =
+        |reason: &str, public_key| Unusable { reason: format!("{name}: {reason}"), public_key };
     let key = private_key::decode(pem.expose(), passphrase.map(Secret::expose));
     let key = key.map_err(|error| {
         let reason = error.to_string();
@@ -465,15 +408,9 @@ fn parse(
             _ => unusable(&reason, None),
         }
     })?;
-    if matches!(
-        key.algorithm(),
-        Algorithm::SkEd25519 | Algorithm::SkEcdsaSha2NistP256
-    ) {
+    if matches!(key.algorithm(), Algorithm::SkEd25519 | Algorithm::SkEcdsaSha2NistP256) {
         let public_key = Some(Box::new(key.public_key().clone()));
-        return Err(unusable(
-            "a hardware key works only through an agent",
-            public_key,
-        ));
+        return Err(unusable("a hardware key works only through an agent", public_key));
     }
     let certificate = certificate.map(|text| Certificate::from_openssh(&type_and_key(text)));
     Ok(Loaded {
@@ -513,12 +450,9 @@ impl russh::Signer for LocalSigner {
         }
         .map_err(|error| russh::keys::Error::from(russh::keys::ssh_key::Error::from(error)))?;
         let mut blob = Vec::new();
-        signature
-            .encode(&mut blob)
-            .map_err(russh::keys::Error::from)?;
+        signature.encode(&mut blob).map_err(russh::keys::Error::from)?;
         // The caller expects the request with the signature appended.
-        blob.encode(&mut to_sign)
-            .map_err(russh::keys::Error::from)?;
+        blob.encode(&mut to_sign).map_err(russh::keys::Error::from)?;
         Ok(to_sign)
     }
 }

@@ -8,7 +8,8 @@ use tokio::{net::TcpStream, time::timeout};
 /// The delay before the next address of a name is tried in parallel (RFC 8305, section 5).
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
-/// Connects to the first address that responds. The attempts overlap, each starting after a short delay.
+/// Connects to the first address that responds. The attempts overlap, each starting after a short
+/// delay.
 pub(super) async fn dial(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut dialled = FuturesUnordered::new();
     let mut next = addresses.iter();

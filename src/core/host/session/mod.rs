@@ -79,7 +79,8 @@ impl Session {
         open(hop, profile.bastion.as_ref(), resolver).await
     }
 
-    /// Whether the peer responds within `limit`. Detects connections that died while this machine was suspended.
+    /// Whether the peer responds within `limit`. Detects connections that died while this machine
+    /// was suspended.
     pub(crate) async fn is_alive(&self, limit: Duration) -> bool {
         !self.handle.is_closed()
             && matches!(timeout(limit, self.handle.send_ping()).await, Ok(Ok(())))
@@ -107,9 +108,8 @@ fn open<'a>(
                     proxy_command: hop.proxy_command,
                     timing: hop.timing,
                 };
-                let session = open(outer, bastion.bastion.as_deref(), resolver)
-                    .await
-                    .map_err(|source| {
+                let session =
+                    open(outer, bastion.bastion.as_deref(), resolver).await.map_err(|source| {
                         match source {
                             // Errors of earlier hops already name their hop.
                             Error::Bastion { .. } => source,
@@ -155,7 +155,8 @@ impl Hop<'_> {
                     timeout(self.timing.login, login)
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
-                    // Not before the login: cloud-init replaces the image's host keys before it authorizes ours.
+                    // Not before the login: cloud-init replaces the image's host keys before it
+                    // authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
                         let name = known_hosts::name(name, port);
                         first_use.learn(&name, &key)?;
@@ -187,11 +188,11 @@ impl Hop<'_> {
 
     /// Host and port under which `known_hosts` lists this hop. OpenSSH appends no port to an alias.
     fn known_as(&self) -> (&str, u16) {
-        self.host_key_alias
-            .map_or((self.host, self.port), |alias| (alias, 22))
+        self.host_key_alias.map_or((self.host, self.port), |alias| (alias, 22))
     }
 
-    /// Connects and exchanges keys. A proxy command is left in `proxy`, so that it outlives a timeout.
+    /// Connects and exchanges keys. A proxy command is left in `proxy`, so that it outlives a
+    /// timeout.
     async fn exchange(
         &self,
         through: Option<&(Box<Session>, &str)>,
@@ -219,22 +220,16 @@ impl Hop<'_> {
                 client::connect_stream(config, stream, peer).await
             }
             (None, None) => {
-                let addresses =
-                    resolver
-                        .addresses(self.host, self.port)
-                        .await
-                        .map_err(|source| Error::Resolve {
-                            host: self.host.to_owned(),
-                            source,
-                        })?;
+                let addresses = resolver
+                    .addresses(self.host, self.port)
+                    .await
+                    .map_err(|source| Error::Resolve { host: self.host.to_owned(), source })?;
                 let stream = self
                     .accepted(dial(&addresses))
                     .await?
                     .map_err(|error| self.connect_error(error))?;
                 // The traffic is small requests and responses, which Nagle's algorithm would delay.
-                stream
-                    .set_nodelay(true)
-                    .map_err(|error| self.connect_error(error))?;
+                stream.set_nodelay(true).map_err(|error| self.connect_error(error))?;
                 client::connect_stream(config, stream, peer).await
             }
             (Some((session, bastion)), _) => {
@@ -253,10 +248,7 @@ impl Hop<'_> {
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
-        let verdict = verdict
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let verdict = verdict.lock().unwrap_or_else(PoisonError::into_inner).take();
         match (handshake, verdict) {
             (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
             (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),
@@ -271,9 +263,9 @@ impl Hop<'_> {
     /// Applies the deadline of the TCP connection, if there is one.
     async fn accepted<T>(&self, connection: impl Future<Output = T>) -> Result<T, Error> {
         match self.timing.accept {
-            Some(limit) => timeout(limit, connection)
-                .await
-                .map_err(|_| self.timeout(limit, "connecting")),
+            Some(limit) => {
+                timeout(limit, connection).await.map_err(|_| self.timeout(limit, "connecting"))
+            }
             None => Ok(connection.await),
         }
     }
@@ -331,11 +323,7 @@ impl Hop<'_> {
         let (host, port) = (self.host.to_owned(), self.port);
         match error.kind() {
             io::ErrorKind::ConnectionRefused => Error::Refused { host, port },
-            _ => Error::Connect {
-                host,
-                port,
-                source: Arc::new(error),
-            },
+            _ => Error::Connect { host, port, source: Arc::new(error) },
         }
     }
 }

@@ -20,7 +20,8 @@ use crate::{
     text,
 };
 
-/// The verdict on the host key of a handshake. An accepted key is returned unless a certificate vouched for it.
+/// The verdict on the host key of a handshake. An accepted key is returned unless a certificate
+/// vouched for it.
 pub(super) type KeyCheck = Result<Option<PublicKey>, HostKeyError>;
 
 /// The handler of the server's messages.
@@ -37,9 +38,7 @@ pub(crate) struct Peer {
 impl Peer {
     /// Whether the host presents a certificate of an authority that `known_hosts` trusts.
     fn is_certified(&self, presented: &PublicKeyOrCertificate) -> bool {
-        presented
-            .certificate()
-            .is_some_and(|certificate| self.known.trusts_signer(certificate))
+        presented.certificate().is_some_and(|certificate| self.known.trusts_signer(certificate))
     }
 
     /// Why the key cannot be trusted; none if it can.
@@ -52,22 +51,14 @@ impl Peer {
                 None
             } else {
                 let (pinned, key) = (pinned.to_string(), host_key::line(&key));
-                Some(HostKeyError::NotPinned {
-                    host,
-                    kind,
-                    fingerprint,
-                    pinned,
-                    key,
-                })
+                Some(HostKeyError::NotPinned { host, kind, fingerprint, pinned, key })
             };
         }
         let verdict = match presented.certificate() {
             None => self.known.check(&key),
             Some(certificate) => {
-                let now = SystemTime::now()
-                    .duration_since(UNIX_EPOCH)
-                    .unwrap_or_default()
-                    .as_secs();
+                let now =
+                    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
                 self.known.check_certificate(certificate, &self.host, now)
             }
         };
@@ -78,10 +69,7 @@ impl Peer {
                 Verdict::Known if self.is_certified(presented) => {}
                 Verdict::Revoked { .. } | Verdict::BadCertificate { .. } => {}
                 _ if is_pinned => {
-                    return first_use
-                        .verify(&host, &key)
-                        .err()
-                        .map(Arc::unwrap_or_clone);
+                    return first_use.verify(&host, &key).err().map(Arc::unwrap_or_clone);
                 }
                 Verdict::Unknown { others } if others.is_empty() => return None,
                 _ => {}
@@ -92,29 +80,14 @@ impl Peer {
             Verdict::Known => None,
             Verdict::Unknown { others } => {
                 let sources = self.known.sources().to_vec();
-                Some(HostKeyError::Unknown {
-                    host,
-                    kind,
-                    fingerprint,
-                    line,
-                    sources,
-                    others,
-                })
+                Some(HostKeyError::Unknown { host, kind, fingerprint, line, sources, others })
             }
-            Verdict::Changed { place, known } => Some(HostKeyError::Changed {
-                host,
-                kind,
-                fingerprint,
-                known,
-                place,
-                line,
-            }),
-            Verdict::Revoked { place } => Some(HostKeyError::Revoked {
-                host,
-                kind,
-                fingerprint,
-                place,
-            }),
+            Verdict::Changed { place, known } => {
+                Some(HostKeyError::Changed { host, kind, fingerprint, known, place, line })
+            }
+            Verdict::Revoked { place } => {
+                Some(HostKeyError::Revoked { host, kind, fingerprint, place })
+            }
             Verdict::BadCertificate { why } => Some(HostKeyError::Certificate { host, why }),
         }
     }

@@ -28,16 +28,8 @@ fn helper_path() -> PathBuf {
         return path.into();
     }
     let this = std::env::current_exe().expect("the path of this test");
-    let path = this
-        .ancestors()
-        .nth(2)
-        .expect("a target directory")
-        .join("etcd-node");
-    assert!(
-        path.exists(),
-        "{} is missing: cargo build --release -p node",
-        path.display()
-    );
+    let path = this.ancestors().nth(2).expect("a target directory").join("etcd-node");
+    assert!(path.exists(), "{} is missing: cargo build --release -p node", path.display());
     path
 }
 
@@ -66,9 +58,7 @@ fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> Target {
         passphrase: None,
         certificate_file: None,
     });
-    profile
-        .known_hosts
-        .push(KnownHosts::File(host.known_hosts_file()));
+    profile.known_hosts.push(KnownHosts::File(host.known_hosts_file()));
     profile.sudo_password = host.sudo_password_file().map(|file| {
         let password = std::fs::read_to_string(file).expect("the lab's sudo password");
         Secret::new(password.trim_end().to_owned())
@@ -100,34 +90,21 @@ async fn observe(node: &Node) -> proto::Host {
     let call = node.call("Observe", |mut client| async move {
         client.observe(proto::ObserveRequest::default()).await
     });
-    call.await
-        .expect("facts about the host")
-        .host
-        .expect("the host itself")
+    call.await.expect("facts about the host").host.expect("the host itself")
 }
 
 /// Runs a command as root on the host, which must succeed.
 fn root(host: &lab::Host, script: &str) -> String {
-    host.root_text(&["sh", "-c", script])
-        .expect("the command succeeds")
+    host.root_text(&["sh", "-c", script]).expect("the command succeeds")
 }
 
 /// The refusal with which the launch fails. Also checks the properties that all refusals share.
 async fn refusal(target: &Target, helpers: HelperSource) -> Refusal {
-    let error = Pool::new(helpers, "the tests of host")
-        .node(target)
-        .await
-        .expect_err("a refusal");
-    let Error::Start { host, refusal, .. } = &error else {
-        panic!("{error:?}")
-    };
+    let error = Pool::new(helpers, "the tests of host").node(target).await.expect_err("a refusal");
+    let Error::Start { host, refusal, .. } = &error else { panic!("{error:?}") };
     assert_eq!(*host, target.host);
     assert!(!error.hint().is_empty() && !error.holds().is_empty());
-    println!(
-        "{refusal:?}: {error}. {} Hint: {}",
-        error.holds(),
-        error.hint()
-    );
+    println!("{refusal:?}: {error}. {} Hint: {}", error.holds(), error.hint());
     *refusal
 }
 
@@ -154,20 +131,14 @@ async fn serves_root_and_users_with_sudo_on_each_release() {
     for host in lab.hosts() {
         let target = plain(host);
         let began = Instant::now();
-        let node = pool()
-            .node(&target)
-            .await
-            .unwrap_or_else(|error| panic!("{error:?}"));
+        let node = pool().node(&target).await.unwrap_or_else(|error| panic!("{error:?}"));
         let first = began.elapsed();
         let facts = observe(&node).await;
         assert_eq!(facts.init, "systemd");
 
         let pool = pool();
         let began = Instant::now();
-        let node = pool
-            .node(&target)
-            .await
-            .expect("the helper is there by now");
+        let node = pool.node(&target).await.expect("the helper is there by now");
         let again = began.elapsed();
         let began = Instant::now();
         observe(&node).await;
@@ -181,11 +152,7 @@ async fn serves_root_and_users_with_sudo_on_each_release() {
             host,
             "find /opt/etcd-node/cache -type f; stat -c %a:%U /opt/etcd-node/cache/*/etcd-node",
         );
-        assert_eq!(
-            files.lines().count(),
-            2,
-            "one file and nothing left over: {files}"
-        );
+        assert_eq!(files.lines().count(), 2, "one file and nothing left over: {files}");
         assert!(files.contains("755:root"), "{files}");
     }
     down(lab);
@@ -195,11 +162,7 @@ async fn serves_root_and_users_with_sudo_on_each_release() {
 async fn ends_the_helper_when_the_connection_is_closed() {
     let lab = up("ends", vec![with(Release::Bookworm, ops())]);
     let host = &lab.hosts()[0];
-    let running = || {
-        root(host, "pgrep -c -x etcd-node || true")
-            .trim()
-            .to_owned()
-    };
+    let running = || root(host, "pgrep -c -x etcd-node || true").trim().to_owned();
     let pool = pool();
     let _node = pool.node(&plain(host)).await.expect("a helper");
     assert_eq!(running(), "1");
@@ -223,58 +186,31 @@ async fn recognises_the_errors_of_sudo() {
     let wrong = |profile: &mut Profile| profile.sudo_password = Some(Secret::new("wrong"));
     for host in &lab.hosts()[..2] {
         let without = target(host, |profile| profile.sudo_password = None);
-        assert_eq!(
-            refusal(&without, helpers()).await,
-            Refusal::SudoPasswordNeeded
-        );
-        assert_eq!(
-            refusal(&target(host, wrong), helpers()).await,
-            Refusal::SudoPasswordWrong
-        );
+        assert_eq!(refusal(&without, helpers()).await, Refusal::SudoPasswordNeeded);
+        assert_eq!(refusal(&target(host, wrong), helpers()).await, Refusal::SudoPasswordWrong);
     }
     let outsider = &lab.hosts()[2];
     let refused = refusal(&plain(outsider), helpers()).await;
     // sudo authenticates before it authorises.
     assert!(
-        matches!(
-            refused,
-            Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed
-        ),
+        matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed),
         "{refused:?}"
     );
-    root(
-        outsider,
-        "echo 'ops ALL=(root) NOPASSWD: /bin/true' >/etc/sudoers.d/only-true",
-    );
+    root(outsider, "echo 'ops ALL=(root) NOPASSWD: /bin/true' >/etc/sudoers.d/only-true");
     let refused = refusal(&plain(outsider), helpers()).await;
     assert!(
-        matches!(
-            refused,
-            Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed
-        ),
+        matches!(refused, Refusal::SudoPasswordNeeded | Refusal::SudoNotAllowed),
         "{refused:?}"
     );
 
     let host = &lab.hosts()[3];
     // The password is not sent unless sudo asks for it.
-    pool()
-        .node(&target(host, wrong))
-        .await
-        .expect("NOPASSWD needs none");
+    pool().node(&target(host, wrong)).await.expect("NOPASSWD needs none");
     root(host, "echo 'Defaults:ops requiretty' >/etc/sudoers.d/tty");
-    assert_eq!(
-        refusal(&plain(host), helpers()).await,
-        Refusal::SudoRequiresTty
-    );
-    root(
-        host,
-        "rm /etc/sudoers.d/tty; sed -i 's/NOPASSWD:/NOPASSWD: NOEXEC:/' /etc/sudoers.d/*",
-    );
+    assert_eq!(refusal(&plain(host), helpers()).await, Refusal::SudoRequiresTty);
+    root(host, "rm /etc/sudoers.d/tty; sed -i 's/NOPASSWD:/NOPASSWD: NOEXEC:/' /etc/sudoers.d/*");
     assert_eq!(refusal(&plain(host), helpers()).await, Refusal::Noexec);
-    root(
-        host,
-        "sed -i 's/NOEXEC://' /etc/sudoers.d/*; chmod u-s /usr/bin/sudo",
-    );
+    root(host, "sed -i 's/NOEXEC://' /etc/sudoers.d/*; chmod u-s /usr/bin/sudo");
     assert_eq!(refusal(&plain(host), helpers()).await, Refusal::SudoBroken);
     root(host, "mv /usr/bin/sudo /usr/bin/sudo-away");
     assert_eq!(refusal(&plain(host), helpers()).await, Refusal::SudoMissing);
@@ -305,15 +241,12 @@ async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
     assert_eq!(refusal(&hurried, helpers()).await, Refusal::Silent);
     for shell in ["/usr/sbin/nologin", "/bin/false"] {
         root(host, &format!("usermod -s {shell} ops"));
-        assert_eq!(
-            refusal(&target, helpers()).await,
-            Refusal::NoShell,
-            "{shell}"
-        );
+        assert_eq!(refusal(&target, helpers()).await, Refusal::NoShell, "{shell}");
     }
     root(
         host,
-        "usermod -s /bin/dash ops; sed -i 's/^/command=\"uptime\" /' /home/ops/.ssh/authorized_keys",
+        "usermod -s /bin/dash ops; sed -i 's/^/command=\"uptime\" /' \
+         /home/ops/.ssh/authorized_keys",
     );
     let refused = refusal(&target, helpers()).await;
     assert!(matches!(refused, Refusal::NoShell), "{refused:?}");
@@ -337,28 +270,18 @@ async fn notices_a_host_that_is_cut_off_in_mid_call_and_comes_back_to_it() {
         wait_ms,
         token: String::new(),
     };
-    let taken = holder.call(
-        "Lock",
-        |mut client| async move { client.lock(lock(0)).await },
-    );
+    let taken = holder.call("Lock", |mut client| async move { client.lock(lock(0)).await });
     taken.await.expect("the lock is free");
 
     // Another helper is waiting for the lock when the network is cut.
     let other = self::pool();
     let waiter = other.node(&target).await.expect("another helper");
     let waiting = tokio::spawn(async move {
-        waiter
-            .call("Lock", |mut client| async move {
-                client.lock(lock(60_000)).await
-            })
-            .await
+        waiter.call("Lock", |mut client| async move { client.lock(lock(60_000)).await }).await
     });
     host.cut_network().expect("the network can be cut");
     let began = Instant::now();
-    let error = waiting
-        .await
-        .expect("no panic")
-        .expect_err("the line is cut");
+    let error = waiting.await.expect("no panic").expect_err("the line is cut");
     assert!(error.is_lost() && error.is_transient(), "{error}");
     println!("noticed after {:?}: {error}", began.elapsed());
     let error = other.node(&target).await.expect_err("nobody answers");
@@ -389,13 +312,11 @@ async fn notices_a_killed_helper_and_a_reboot() {
 
     host.kill().expect("the power can be cut");
     host.boot().expect("the host boots");
-    wait_until("the host serves again", async || {
-        match pool.node(&target).await {
-            Ok(node) => observe(&node).await.init == "systemd",
-            Err(error) => {
-                assert!(error.is_unreachable(), "{error:?}");
-                false
-            }
+    wait_until("the host serves again", async || match pool.node(&target).await {
+        Ok(node) => observe(&node).await.init == "systemd",
+        Err(error) => {
+            assert!(error.is_unreachable(), "{error:?}");
+            false
         }
     })
     .await;
@@ -411,30 +332,16 @@ async fn keeps_three_helpers_and_the_one_that_timers_use() {
         let directory = cache.join(digit.repeat(64));
         root(
             host,
-            &format!(
-                "mkdir -p {0} && touch -d '{1} days ago' {0}",
-                directory.display(),
-                9 - index
-            ),
+            &format!("mkdir -p {0} && touch -d '{1} days ago' {0}", directory.display(), 9 - index),
         );
     }
-    root(
-        host,
-        &format!("ln -s cache/{} /opt/etcd-node/current", "a".repeat(64)),
-    );
+    root(host, &format!("ln -s cache/{} /opt/etcd-node/current", "a".repeat(64)));
     pool().node(&plain(host)).await.expect("a helper");
     let helpers = helpers();
-    let ours = helpers
-        .get(Architecture::Amd64)
-        .expect("one for this machine")
-        .sha256();
+    let ours = helpers.get(Architecture::Amd64).expect("one for this machine").sha256();
     let left = root(host, &format!("ls {}", cache.display()));
     // The names of the old helpers repeat one digit; the current one may start with any.
-    let left: Vec<_> = left
-        .lines()
-        .filter(|name| *name != ours)
-        .map(|name| &name[..1])
-        .collect();
+    let left: Vec<_> = left.lines().filter(|name| *name != ours).map(|name| &name[..1]).collect();
     assert_eq!(left, ["a", "c", "d"], "b is the oldest unused helper");
     down(lab);
 }
@@ -446,20 +353,13 @@ mod soak {
     async fn recognises_missing_prerequisites() {
         let lab = up(
             "lacks",
-            vec![
-                with(Release::Bookworm, ops()),
-                with(Release::Bullseye, Access::Root),
-            ],
+            vec![with(Release::Bookworm, ops()), with(Release::Bullseye, Access::Root)],
         );
         for host in lab.hosts() {
             let target = plain(host);
             root(host, "mount -t tmpfs -o size=1m tmpfs /opt");
             assert_eq!(refusal(&target, helpers()).await, Refusal::DiskFull);
-            assert_eq!(
-                root(host, "find /opt -type f").trim(),
-                "",
-                "what was sent is removed"
-            );
+            assert_eq!(root(host, "find /opt -type f").trim(), "", "what was sent is removed");
             root(host, "umount /opt; mount -t tmpfs -o ro tmpfs /opt");
             assert_eq!(refusal(&target, helpers()).await, Refusal::ReadOnly);
             root(host, "umount /opt; mount -t tmpfs -o noexec tmpfs /opt");
@@ -474,9 +374,7 @@ mod soak {
             root(host, "mv /usr/bin/away /usr/bin/sha256sum");
 
             let other = Helper::embedded(Architecture::Arm64, b"", &"0".repeat(64));
-            let error = Pool::new(HelperSource::new(vec![other]), "tests")
-                .node(&target)
-                .await;
+            let error = Pool::new(HelperSource::new(vec![other]), "tests").node(&target).await;
             let error = error.expect_err("no helper for this machine");
             assert!(
                 matches!(&error, Error::NoHelper { machine, .. } if machine == "x86_64"),

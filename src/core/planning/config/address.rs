@@ -70,18 +70,8 @@ mod tests {
             assert!(is_name(good), "{good}");
         }
         let long = "a".repeat(64);
-        for bad in [
-            "",
-            "ops@host",
-            "a,b",
-            "a b",
-            "[fd00::1]",
-            "-a",
-            "a-",
-            "a..b",
-            "host:22",
-            &long,
-        ] {
+        for bad in ["", "ops@host", "a,b", "a b", "[fd00::1]", "-a", "a-", "a..b", "host:22", &long]
+        {
             assert!(!is_name(bad), "{bad}");
         }
     }
@@ -89,16 +79,9 @@ mod tests {
     #[test]
     fn detects_addresses_that_other_hosts_cannot_reach() {
         let why = |text: &str| unusable(text.parse().expect(text));
-        for bad in [
-            "0.0.0.0",
-            "::",
-            "127.0.0.2",
-            "::1",
-            "224.0.0.1",
-            "ff02::1",
-            "169.254.1.1",
-            "fe80::1",
-        ] {
+        for bad in
+            ["0.0.0.0", "::", "127.0.0.2", "::1", "224.0.0.1", "ff02::1", "169.254.1.1", "fe80::1"]
+        {
             assert!(why(bad).is_some(), "{bad}");
         }
         for good in ["10.0.0.1", "192.168.1.1", "fd00::1", "2001:db8::1"] {

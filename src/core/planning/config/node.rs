@@ -96,8 +96,8 @@ pub fn resolve(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
-                    "Nodes \"{other}\" and \"{key}\" both have address {address}. A host holds one \
-                     member of a cluster: a second one would be lost together with the first."
+                    "Nodes \"{other}\" and \"{key}\" both have address {address}. A host holds \
+                     one member of a cluster: a second one would be lost together with the first."
                 ),
             );
             continue;
@@ -108,24 +108,22 @@ pub fn resolve(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
-                    "Nodes \"{other}\" and \"{key}\" both have host {}. A host holds one member of a \
-                     cluster: a second one would be lost together with the first.",
+                    "Nodes \"{other}\" and \"{key}\" both have host {}. A host holds one member \
+                     of a cluster: a second one would be lost together with the first.",
                     config.host
                 ),
             );
             continue;
         }
         check_names(key, config, problems);
-        let advertise = config
-            .advertise
-            .clone()
-            .unwrap_or_else(|| address.to_string());
+        let advertise = config.advertise.clone().unwrap_or_else(|| address.to_string());
         if let Some(other) = advertised.insert(advertise.clone(), key) {
             problems.error(
                 NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Two nodes under one name",
                 format!(
-                    "Nodes \"{other}\" and \"{key}\" are both advertised as {advertise}. Each node needs its own advertised name."
+                    "Nodes \"{other}\" and \"{key}\" are both advertised as {advertise}. Each \
+                     node needs its own advertised name."
                 ),
             );
         }
@@ -147,9 +145,7 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
         None => (&config.host, NodeConfig::HOST),
     };
     let Ok(parsed) = text.parse::<IpAddr>() else {
-        let is_number = text
-            .chars()
-            .all(|letter| letter.is_ascii_digit() || letter == '.');
+        let is_number = text.chars().all(|letter| letter.is_ascii_digit() || letter == '.');
         let detail = if member == NodeConfig::ADDRESS {
             format!("\"{text}\" is not an IP address. etcd listens on addresses, not on names.")
         } else if is_number {
@@ -158,15 +154,11 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
             )
         } else {
             format!(
-                "Host \"{text}\" is a name, but etcd listens on an IP address: add \
-                 address = \"…\" to node \"{key}\"."
+                "Host \"{text}\" is a name, but etcd listens on an IP address: add address = \
+                 \"…\" to node \"{key}\"."
             )
         };
-        problems.error(
-            NodeConfig::path(key, member),
-            "An IP address is needed",
-            detail,
-        );
+        problems.error(NodeConfig::path(key, member), "An IP address is needed", detail);
         return None;
     };
     if let Some(why) = address::unusable(parsed) {
@@ -189,8 +181,9 @@ fn unreachable_hint(config: &NodeConfig, member: AttributeName) -> String {
             config.host
         );
     }
-    "Use the address at which the other nodes reach it; `ip -brief address` on the host lists its addresses."
-    .to_owned()
+    "Use the address at which the other nodes reach it; `ip -brief address` on the host lists its \
+     addresses."
+        .to_owned()
 }
 
 /// Names are used in URLs, comma-separated lists and certificates.
@@ -200,15 +193,13 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
             NodeConfig::path(key, NodeConfig::HOST),
             "Invalid host",
             format!(
-                "\"{}\" is neither a name nor an IP address. Set user and port as separate attributes.",
+                "\"{}\" is neither a name nor an IP address. Set user and port as separate \
+                 attributes.",
                 config.host
             ),
         );
     }
-    if config
-        .port
-        .is_some_and(|port| !(1..=65_535).contains(&port))
-    {
+    if config.port.is_some_and(|port| !(1..=65_535).contains(&port)) {
         problems.error(
             NodeConfig::path(key, NodeConfig::PORT),
             "Invalid port",
@@ -231,11 +222,7 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
             );
         }
     }
-    check_sans(
-        &NodeConfig::path(key, NodeConfig::SERVER_SANS),
-        &config.server_sans,
-        problems,
-    );
+    check_sans(&NodeConfig::path(key, NodeConfig::SERVER_SANS), &config.server_sans, problems);
 }
 
 /// Names for server certificates.

@@ -1,9 +1,7 @@
-//! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an object type does not declare.
+//! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an
+//! object type does not declare.
 
-#![allow(
-    clippy::disallowed_methods,
-    reason = "decodes a dynamic value, which has no model"
-)]
+#![allow(clippy::disallowed_methods, reason = "decodes a dynamic value, which has no model")]
 
 use std::{
     collections::BTreeMap,
@@ -31,7 +29,8 @@ pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("machine", "string"),
 ];
 
-/// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never written back to it.
+/// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never
+/// written back to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Nodes {
     /// By key; without those that are not wholly known.
@@ -47,7 +46,8 @@ impl Field for Nodes {
         Type::Dynamic
     }
 
-    /// Reports nothing, because an invalid node does not stop the other checks. See [`Nodes::check`].
+    /// Reports nothing, because an invalid node does not stop the other checks. See
+    /// [`Nodes::check`].
     fn decode(value: &Value, _problems: &mut Problems) -> Self {
         Self::of(value)
     }
@@ -76,11 +76,7 @@ impl FromIterator<(String, NodeConfig)> for Nodes {
     fn from_iter<I: IntoIterator<Item = (String, NodeConfig)>>(nodes: I) -> Self {
         let entries: BTreeMap<_, _> = nodes.into_iter().collect();
         let value = Value::object(entries.iter().map(|(key, node)| (key, encode(node))));
-        Self {
-            entries,
-            is_unknown: false,
-            value,
-        }
+        Self { entries, is_unknown: false, value }
     }
 }
 
@@ -115,7 +111,8 @@ impl Nodes {
         self.entries == other.entries && self.is_unknown == other.is_unknown
     }
 
-    /// The value to plan: the prior one if this one means the same, so that form alone is never a change.
+    /// The value to plan: the prior one if this one means the same, so that form alone is never a
+    /// change.
     #[must_use]
     pub fn normalize(&self, prior: &Self) -> Self {
         let is_valid = |nodes: &Self| !nodes.check().has_errors();
@@ -126,8 +123,8 @@ impl Nodes {
         if is_same { prior } else { self }.clone()
     }
 
-    /// The nodes of `prior` whose machines may be replaced before the provider is asked: their identity is known only
-    /// after that.
+    /// The nodes of `prior` whose machines may be replaced before the provider is asked: their
+    /// identity is known only after that.
     pub fn uncertain(&self, prior: &Self) -> Vec<String> {
         uncertain(&prior.value, &self.value)
     }
@@ -137,7 +134,8 @@ impl Nodes {
         self.set_node(key, other.value.get(key).clone());
     }
 
-    /// Changes how a node is reached, and states the addresses that it would otherwise derive from `host`.
+    /// Changes how a node is reached, and states the addresses that it would otherwise derive from
+    /// `host`.
     pub fn readdress(&mut self, key: &str, host: &str, kept: &Node) {
         let mut node = self.value.get(key).plain().clone();
         node.set("host", Value::string(host));
@@ -173,10 +171,7 @@ fn encode(node: &NodeConfig) -> Value {
 /// Reads the attribute; what is wrong is reported at its place.
 fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
     let place = Path::from(NODES);
-    let mut nodes = Nodes {
-        value: value.clone(),
-        ..Nodes::default()
-    };
+    let mut nodes = Nodes { value: value.clone(), ..Nodes::default() };
     if value.is_unknown() {
         nodes.is_unknown = true;
         return nodes;
@@ -209,8 +204,8 @@ fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
     nodes
 }
 
-/// `None` if a member is unknown. All is reported at the node: Core finds the line of an entry of an
-/// attribute, and for anything deeper it points at the whole resource.
+/// `None` if a member is unknown. All is reported at the node: Core finds the line of an entry of
+/// an attribute, and for anything deeper it points at the whole resource.
 fn node(
     key: &str,
     members: &BTreeMap<String, Value>,
@@ -225,11 +220,7 @@ fn node(
             diagnostics.push(
                 Problem::error(
                     format!("Unknown attribute \"{name}\" in node \"{key}\""),
-                    format!(
-                        "A node supports these attributes: {}.{}",
-                        member_names(),
-                        near(name)
-                    ),
+                    format!("A node supports these attributes: {}.{}", member_names(), near(name)),
                 )
                 .at(place.clone()),
             );
@@ -288,9 +279,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         }
         "server_sans" => {
             let names = value.as_list().map(|list| {
-                list.iter()
-                    .map(|name| name.as_str().map(str::to_owned))
-                    .collect::<Option<Vec<_>>>()
+                list.iter().map(|name| name.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
             });
             let Some(Some(names)) = names else {
                 return false;
@@ -319,9 +308,7 @@ fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
         is_destroyed
             || config.is_unknown()
             || node.is_unknown()
-            || ["host", "address", "machine"]
-                .iter()
-                .any(|name| node.get(name).is_unknown())
+            || ["host", "address", "machine"].iter().any(|name| node.get(name).is_unknown())
     };
     let uncertain = before.filter(is_uncertain);
     uncertain.map(|(key, _)| key.clone()).collect()
@@ -342,53 +329,35 @@ mod tests {
     fn summaries(value: &Value) -> Vec<String> {
         let mut diagnostics = Problems::new();
         read(value, &mut diagnostics);
-        diagnostics
-            .iter()
-            .map(|diagnostic| diagnostic.summary.clone())
-            .collect()
+        diagnostics.iter().map(|diagnostic| diagnostic.summary.clone()).collect()
     }
 
     #[test]
     fn takes_a_number_in_any_form_and_null_for_absent() {
-        let plain = one(vec![
-            ("host", Value::string("h")),
-            ("port", Value::integer(22)),
-        ]);
+        let plain = one(vec![("host", Value::string("h")), ("port", Value::integer(22))]);
         let other = one(vec![
             ("host", Value::string("h")),
             ("port", Value::string("22")),
             ("user", Value::Null),
         ]);
         assert_eq!(normalize(&plain, &other), plain);
-        let changed = one(vec![
-            ("host", Value::string("h")),
-            ("port", Value::integer(23)),
-        ]);
+        let changed = one(vec![("host", Value::string("h")), ("port", Value::integer(23))]);
         assert_eq!(normalize(&plain, &changed), changed);
     }
 
     #[test]
     fn reports_what_core_would_drop() {
-        let misspelt = one(vec![
-            ("host", Value::string("h")),
-            ("adress", Value::string("1.2.3.4")),
-        ]);
+        let misspelt =
+            one(vec![("host", Value::string("h")), ("adress", Value::string("1.2.3.4"))]);
         let mut diagnostics = Problems::new();
         read(&misspelt, &mut diagnostics);
         let diagnostic = diagnostics.iter().next().expect("one error");
-        assert!(
-            diagnostic.detail().contains("Did you mean address?"),
-            "{}",
-            diagnostic.detail()
-        );
+        assert!(diagnostic.detail().contains("Did you mean address?"), "{}", diagnostic.detail());
 
         assert_eq!(diagnostic.path.to_string(), "nodes[\"1\"]");
         assert_eq!(summaries(&one(vec![])), ["Node without host"]);
         assert_eq!(summaries(&Value::string("x")), ["Wrong type"]);
-        let port = one(vec![
-            ("host", Value::string("h")),
-            ("port", Value::string("ssh")),
-        ]);
+        let port = one(vec![("host", Value::string("h")), ("port", Value::string("ssh"))]);
         assert_eq!(summaries(&port), ["Wrong type"]);
     }
 

@@ -1,7 +1,8 @@
 //! The computed attributes that report drift, steps and health.
 //!
-//! Each element of `change_plan` starts with the number of its change. The CLI hides list elements that are unchanged, so
-//! without the number a step that the previous change also took would not be shown.
+//! Each element of `change_plan` starts with the number of its change. The CLI hides list elements
+//! that are unchanged, so without the number a step that the previous change also took would not be
+//! shown.
 
 mod stored;
 
@@ -9,16 +10,16 @@ use model::{Attr, List, Model};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Reports {
-    /// Differences between the configuration and what was observed, one sentence each. It is always planned as empty, so
-    /// any drift appears in the plan and the apply repairs it.
+    /// Differences between the configuration and what was observed, one sentence each. It is always
+    /// planned as empty, so any drift appears in the plan and the apply repairs it.
     #[tf(computed)]
     pub drift: List<String>,
-    /// In a plan, the steps that the apply will perform, in order, except that a cluster's current leader is always
-    /// restarted last. After the apply, the record of the last change.
+    /// In a plan, the steps that the apply will perform, in order, except that a cluster's current
+    /// leader is always restarted last. After the apply, the record of the last change.
     #[tf(computed)]
     pub change_plan: List<String>,
-    /// `ready`, or a short description of what is wrong. Check it in a `postcondition` to fail a run that leaves the
-    /// resource unhealthy.
+    /// `ready`, or a short description of what is wrong. Check it in a `postcondition` to fail a
+    /// run that leaves the resource unhealthy.
     #[tf(computed)]
     pub status: Attr<String>,
 }
@@ -43,10 +44,7 @@ impl Reports {
     }
 
     fn set_steps(&mut self, number: u64, steps: Vec<String>) {
-        self.change_plan = steps
-            .into_iter()
-            .map(|step| stored::encode(number, step))
-            .collect();
+        self.change_plan = steps.into_iter().map(|step| stored::encode(number, step)).collect();
     }
 
     /// The number of the change that a state records; 0 if there is none.
@@ -61,10 +59,7 @@ mod tests {
     use super::*;
 
     fn recorded(steps: &[&str]) -> Reports {
-        Reports {
-            change_plan: steps.iter().copied().collect(),
-            ..Reports::default()
-        }
+        Reports { change_plan: steps.iter().copied().collect(), ..Reports::default() }
     }
 
     #[test]

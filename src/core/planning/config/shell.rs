@@ -1,14 +1,12 @@
 //! Values in the shell commands that hints suggest.
 
-/// Quotes a value for a shell. Any user of a host can choose the arguments and the certificate of a process.
+/// Quotes a value for a shell. Any user of a host can choose the arguments and the certificate of a
+/// process.
 pub fn quote(text: &str) -> String {
     let is_plain =
         |character: char| character.is_ascii_alphanumeric() || "/._:@,=+-[]".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
-    format!(
-        "'{}'",
-        text.replace(char::is_control, " ").replace('\'', "'\\''")
-    )
+    format!("'{}'", text.replace(char::is_control, " ").replace('\'', "'\\''"))
 }

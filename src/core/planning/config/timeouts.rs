@@ -83,10 +83,7 @@ impl Timeouts {
         let mut problems = Problems::new();
         for operation in [Create, Read, Update, Delete] {
             let (name, minutes) = operation.attribute();
-            if let Some(text) = self
-                .configured(operation)
-                .filter(|text| positive(text).is_none())
-            {
+            if let Some(text) = self.configured(operation).filter(|text| positive(text).is_none()) {
                 let cause =
                     format!("\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".");
                 problems.error(Self::TIMEOUTS.member(name), "Invalid timeout", cause);

@@ -16,17 +16,11 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn peek(&self) -> Result<Marker> {
-        self.bytes
-            .first()
-            .map(|byte| Marker::from_u8(*byte))
-            .ok_or(DecodeError::Malformed)
+        self.bytes.first().map(|byte| Marker::from_u8(*byte)).ok_or(DecodeError::Malformed)
     }
 
     fn take(&mut self, count: usize) -> Result<&'a [u8]> {
-        let (head, tail) = self
-            .bytes
-            .split_at_checked(count)
-            .ok_or(DecodeError::Malformed)?;
+        let (head, tail) = self.bytes.split_at_checked(count).ok_or(DecodeError::Malformed)?;
         self.bytes = tail;
         Ok(head)
     }
@@ -92,9 +86,7 @@ impl<'a> Reader<'a> {
                 let mut members = BTreeMap::new();
                 for _ in 0..length {
                     let name: String = self.text()?.nfc().collect();
-                    let ty = types
-                        .get(&name)
-                        .ok_or_else(|| DecodeError::Member(name.clone()))?;
+                    let ty = types.get(&name).ok_or_else(|| DecodeError::Member(name.clone()))?;
                     members.insert(name, self.value(ty, depth + 1)?);
                 }
                 match types.keys().find(|name| !members.contains_key(*name)) {
@@ -178,9 +170,9 @@ impl<'a> Reader<'a> {
                 .ok()
                 .and_then(Number::from_f64)
                 .ok_or(DecodeError::Malformed),
-            Marker::U64 => rd::read_u64(&mut self.bytes)
-                .map(Number::from)
-                .map_err(|_| DecodeError::Malformed),
+            Marker::U64 => {
+                rd::read_u64(&mut self.bytes).map(Number::from).map_err(|_| DecodeError::Malformed)
+            }
             Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => {
                 let text = self.text()?;
                 Number::parse(text).ok_or_else(|| mismatch(found, &Type::Number))
@@ -228,8 +220,5 @@ impl<'a> Reader<'a> {
 }
 
 fn mismatch(found: Marker, ty: &Type) -> DecodeError {
-    DecodeError::Mismatch {
-        found: format!("{found:?}"),
-        expected: ty.to_string(),
-    }
+    DecodeError::Mismatch { found: format!("{found:?}"), expected: ty.to_string() }
 }

@@ -59,10 +59,8 @@ pub(super) fn write(out: &mut Vec<u8>, value: &Value, ty: &Type, numbers: Number
         (Value::Map(members), ty) => {
             // Sort by the normalised key, so that the output does not depend on Unicode
             // composition.
-            let members: BTreeMap<String, &Value> = members
-                .iter()
-                .map(|(name, member)| (name.nfc().collect(), member))
-                .collect();
+            let members: BTreeMap<String, &Value> =
+                members.iter().map(|(name, member)| (name.nfc().collect(), member)).collect();
             wr::write_map_len(out, length(members.len())).expect(INFALLIBLE);
             for (name, member) in members {
                 wr::write_str(out, &name).expect(INFALLIBLE);

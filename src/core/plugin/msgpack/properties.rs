@@ -31,11 +31,7 @@ fn any_type(random: &mut Generator, depth: usize) -> Type {
         4 => Type::list(any_type(random, depth - 1)),
         5 => Type::Set(Box::new(any_type(random, depth - 1))),
         6 => Type::map(any_type(random, depth - 1)),
-        7 => Type::Tuple(
-            (0..random.below(4))
-                .map(|_| any_type(random, depth - 1))
-                .collect(),
-        ),
+        7 => Type::Tuple((0..random.below(4)).map(|_| any_type(random, depth - 1)).collect()),
         _ => Type::Object(Object {
             members: (0..random.below(4))
                 .map(|index| (format!("m{index}"), any_type(random, depth - 1)))
@@ -68,11 +64,9 @@ fn any_value(random: &mut Generator, ty: &Type) -> Value {
         Type::String => Value::string(any_text(random)),
         Type::Number => Value::Number(any_number(random)),
         Type::Bool => Value::Bool(random.flag()),
-        Type::List(element) | Type::Set(element) => Value::List(
-            (0..random.below(4))
-                .map(|_| any_value(random, element))
-                .collect(),
-        ),
+        Type::List(element) | Type::Set(element) => {
+            Value::List((0..random.below(4)).map(|_| any_value(random, element)).collect())
+        }
         Type::Map(element) => Value::object(
             (0..random.below(4)).map(|_| (any_text(random), any_value(random, element))),
         ),
@@ -98,11 +92,7 @@ fn is_decoded(bytes: &[u8], ty: &Type) -> bool {
         return false;
     };
     let written = encode(&value, ty);
-    assert_eq!(
-        decode(&written, ty).ok().as_ref(),
-        Some(&value),
-        "{bytes:x?} as {ty:?}"
-    );
+    assert_eq!(decode(&written, ty).ok().as_ref(), Some(&value), "{bytes:x?} as {ty:?}");
     true
 }
 
@@ -127,9 +117,7 @@ fn decoding_random_bytes_never_panics() {
 
 #[test]
 fn parsing_mutated_state_json_never_panics() {
-    let texts: Vec<_> = goldens()
-        .filter_map(|golden| Some((golden.json?, golden.ty)))
-        .collect();
+    let texts: Vec<_> = goldens().filter_map(|golden| Some((golden.json?, golden.ty))).collect();
     let mutated = |random: &mut Generator| {
         let (text, ty) = &texts[random.below(texts.len())];
         (random.mutate_bytes(text.as_bytes()), ty)

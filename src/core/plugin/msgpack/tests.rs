@@ -18,14 +18,10 @@ pub(super) struct Golden {
 
 pub(super) fn goldens() -> impl Iterator<Item = Golden> {
     let table = include_str!("../golden/go-cty.tsv");
-    let lines = (1..)
-        .zip(table.lines())
-        .filter(|(_, text)| !text.starts_with('#'));
+    let lines = (1..).zip(table.lines()).filter(|(_, text)| !text.starts_with('#'));
     lines.map(|(line, text)| {
         let columns: Vec<&str> = text.split('\t').collect();
-        let [ty, json, bytes, again] = columns[..] else {
-            panic!("line {line} has four columns")
-        };
+        let [ty, json, bytes, again] = columns[..] else { panic!("line {line} has four columns") };
         let ty = serde_json::from_str(ty).expect("the type is JSON");
         let bytes = hex::decode(bytes).expect("the bytes are hexadecimal");
         Golden {
@@ -44,33 +40,14 @@ pub(super) fn goldens() -> impl Iterator<Item = Golden> {
 #[test]
 fn reads_and_writes_the_bytes_of_go_cty() {
     assert!(goldens().count() > 150, "the table is there");
-    for Golden {
-        line,
-        ty,
-        json,
-        bytes,
-        again,
-    } in goldens()
-    {
+    for Golden { line, ty, json, bytes, again } in goldens() {
         let value = decode(&bytes, &ty).unwrap_or_else(|error| panic!("line {line}: {error}"));
-        assert_eq!(
-            hex::encode(encode(&value, &ty)),
-            hex::encode(&again),
-            "line {line}: {value:?}"
-        );
-        assert_eq!(
-            value.is_wholly_known(),
-            json.is_some(),
-            "line {line}: {value:?}"
-        );
+        assert_eq!(hex::encode(encode(&value, &ty)), hex::encode(&again), "line {line}: {value:?}");
+        assert_eq!(value.is_wholly_known(), json.is_some(), "line {line}: {value:?}");
         if let Some(json) = json {
             let parsed = json::from_slice(json.as_bytes(), &ty);
             assert_eq!(parsed.as_ref(), Ok(&value), "line {line}: {json}");
-            assert_eq!(
-                json::from_json(&json::to_json(&value), &ty),
-                Ok(value),
-                "line {line}"
-            );
+            assert_eq!(json::from_json(&json::to_json(&value), &ty), Ok(value), "line {line}");
         }
     }
 }
@@ -79,76 +56,32 @@ fn reads_and_writes_the_bytes_of_go_cty() {
 fn decodes_forms_that_go_cty_accepts_but_never_writes() {
     let read = |hex: &str, ty: &Type| decode(&hex::decode(hex).expect("hexadecimal"), ty).ok();
     let number = |text: &str| Some(Value::Number(Number::parse(text).expect("a number")));
-    assert_eq!(
-        decode(&[], &Type::Number).ok(),
-        Some(Value::Null),
-        "nothing at all"
-    );
-    assert_eq!(
-        read("cf8000000000000000", &Type::Number),
-        number("9223372036854775808")
-    );
-    assert_eq!(
-        read("d3ffffffffffffffff", &Type::Number),
-        number("-1"),
-        "more bytes than needed"
-    );
-    assert_eq!(
-        read("ca3f000000", &Type::Number),
-        number("0.5"),
-        "a short float"
-    );
+    assert_eq!(decode(&[], &Type::Number).ok(), Some(Value::Null), "nothing at all");
+    assert_eq!(read("cf8000000000000000", &Type::Number), number("9223372036854775808"));
+    assert_eq!(read("d3ffffffffffffffff", &Type::Number), number("-1"), "more bytes than needed");
+    assert_eq!(read("ca3f000000", &Type::Number), number("0.5"), "a short float");
     assert_eq!(read("cb7ff0000000000000", &Type::Number), None, "infinity");
     assert_eq!(read("a3316531", &Type::Number), number("10"), "an exponent");
-    assert_eq!(
-        read("a2317a", &Type::Number),
-        None,
-        "text that is no number"
-    );
-    assert_eq!(
-        read("c40161", &Type::String),
-        Some(Value::string("a")),
-        "text as bytes"
-    );
-    assert_eq!(
-        read("a365cc81", &Type::String),
-        Some(Value::string("\u{e9}")),
-        "decomposed text"
-    );
+    assert_eq!(read("a2317a", &Type::Number), None, "text that is no number");
+    assert_eq!(read("c40161", &Type::String), Some(Value::string("a")), "text as bytes");
+    assert_eq!(read("a365cc81", &Type::String), Some(Value::string("\u{e9}")), "decomposed text");
     assert_eq!(read("a1ff", &Type::String), None, "text that is not UTF-8");
-    assert!(
-        read("92a822737472696e6722a178", &Type::Dynamic).is_some(),
-        "type as text"
-    );
+    assert!(read("92a822737472696e6722a178", &Type::Dynamic).is_some(), "type as text");
 }
 
 #[test]
 fn an_extension_is_an_unknown_value_or_an_error() {
     let read = |hex: &str, ty: &Type| decode(&hex::decode(hex).expect("hexadecimal"), ty).ok();
     let unknown = Some(Value::unknown());
-    assert_eq!(
-        read("d40500", &Type::String),
-        unknown,
-        "one byte, whatever its type"
-    );
+    assert_eq!(read("d40500", &Type::String), unknown, "one byte, whatever its type");
     assert_eq!(read("c70000", &Type::String), unknown, "no byte");
-    assert_eq!(
-        read("c7030c8101c2", &Type::Dynamic),
-        unknown,
-        "a dynamic value has no refinements"
-    );
-    assert_eq!(
-        read("d5010000", &Type::String),
-        None,
-        "another extension is no unknown value"
-    );
+    assert_eq!(read("c7030c8101c2", &Type::Dynamic), unknown, "a dynamic value has no refinements");
+    assert_eq!(read("d5010000", &Type::String), None, "another extension is no unknown value");
     let long = format!("c805000c8101c2{}", "00".repeat(1280 - 3));
     assert_eq!(read(&long, &Type::String), None, "longer than go-cty reads");
     // Key 9 is an unsupported refinement. The ones before it still apply.
-    let refined = Value::Unknown(Box::new(Refinement {
-        null: Some(false),
-        ..Refinement::default()
-    }));
+    let refined =
+        Value::Unknown(Box::new(Refinement { null: Some(false), ..Refinement::default() }));
     assert_eq!(read("c7050c8201c209c0", &Type::String), Some(refined));
 }
 
@@ -192,10 +125,7 @@ fn rejects_excessive_nesting() {
     for _ in 0..100_000 {
         bytes.extend_from_slice(b"\x92\xc4\x09\"dynamic\"");
     }
-    assert!(matches!(
-        decode(&bytes, &Type::Dynamic),
-        Err(DecodeError::TooDeep)
-    ));
+    assert!(matches!(decode(&bytes, &Type::Dynamic), Err(DecodeError::TooDeep)));
 }
 
 #[test]
@@ -210,16 +140,10 @@ fn a_state_encodes_numbers_as_strings() {
     let ty = Type::object([("any", Type::Dynamic), ("count", Type::list(Type::Number))]);
     let five = Value::integer(5);
     let value = Value::object([
-        (
-            "any",
-            Value::Dynamic(Box::new((Type::Number, five.clone()))),
-        ),
+        ("any", Value::Dynamic(Box::new((Type::Number, five.clone())))),
         ("count", Value::List(vec![five, Value::Null])),
     ]);
     let bytes = encode_state(&value, &ty);
-    assert_eq!(
-        hex::encode(&bytes),
-        "82a3616e7992c408226e756d62657222a135a5636f756e7492a135c0"
-    );
+    assert_eq!(hex::encode(&bytes), "82a3616e7992c408226e756d62657222a135a5636f756e7492a135c0");
     assert_eq!(decode(&bytes, &ty).ok(), Some(value));
 }

@@ -37,14 +37,10 @@ pub(super) async fn validate(
         Err(diagnostics) => diagnostics,
         Ok((action, config)) => {
             let validate = async move { action.validate(&config).await };
-            rpc.work
-                .run("ValidateActionConfig", name, validate, |failed| failed)
-                .await
+            rpc.work.run("ValidateActionConfig", name, validate, |failed| failed).await
         }
     };
-    wire::validate_action_config::Response {
-        diagnostics: to_wire::diagnostics(diagnostics),
-    }
+    wire::validate_action_config::Response { diagnostics: to_wire::diagnostics(diagnostics) }
 }
 
 pub(super) async fn plan(
@@ -56,18 +52,14 @@ pub(super) async fn plan(
         Err(diagnostics) => diagnostics,
         Ok((action, config)) => {
             let plan = async move { action.plan(&config).await };
-            rpc.work
-                .run("PlanAction", name, plan, |failed| failed)
-                .await
+            rpc.work.run("PlanAction", name, plan, |failed| failed).await
         }
     };
-    wire::plan_action::Response {
-        diagnostics: to_wire::diagnostics(diagnostics),
-        deferred: None,
-    }
+    wire::plan_action::Response { diagnostics: to_wire::diagnostics(diagnostics), deferred: None }
 }
 
-/// Starts an action, which continues if Core drops the stream. The last event reports its completion.
+/// Starts an action, which continues if Core drops the stream. The last event reports its
+/// completion.
 pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events<Event> {
     let prepared = prepare(rpc, &request.action_type, request.config.as_ref());
     let (work, name) = (rpc.work(), request.action_type);
@@ -77,27 +69,19 @@ pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events
             Err(diagnostics) => diagnostics,
             Ok((action, config)) => {
                 let invoke = async move { action.invoke(config, &progress).await };
-                work.run("InvokeAction", &name, invoke, |failed| failed)
-                    .await
+                work.run("InvokeAction", &name, invoke, |failed| failed).await
             }
         }
     });
     // The messages end when the task drops `progress`.
-    let messages = UnboundedReceiverStream::new(messages).map(|message| {
-        event::Type::Progress(event::Progress {
-            message: printable(&message),
-        })
-    });
+    let messages = UnboundedReceiverStream::new(messages)
+        .map(|message| event::Type::Progress(event::Progress { message: printable(&message) }));
     let completion = stream::once(async move {
         let diagnostics = task.await.unwrap_or_else(|error| {
             Problem::error("The action was aborted", error.to_string()).into()
         });
-        event::Type::Completed(event::Completed {
-            diagnostics: to_wire::diagnostics(diagnostics),
-        })
+        event::Type::Completed(event::Completed { diagnostics: to_wire::diagnostics(diagnostics) })
     });
-    let events = messages.chain(completion).map(|event| Event {
-        r#type: Some(event),
-    });
+    let events = messages.chain(completion).map(|event| Event { r#type: Some(event) });
     Box::pin(events.map(Ok))
 }

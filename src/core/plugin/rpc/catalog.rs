@@ -81,21 +81,14 @@ impl Catalog {
         let functions = provider.functions().into_iter().map(|function| {
             let signature = function.signature();
             let name = signature.name.to_owned();
-            let callable = Callable {
-                function,
-                signature,
-            };
+            let callable = Callable { function, signature };
             (name, Arc::new(callable))
         });
         Self {
             provider: Entry::new(Arc::clone(provider), provider.schema(), None),
             resources: resources.collect(),
             data_sources: provider.data_sources().into_iter().map(source).collect(),
-            ephemeral_resources: provider
-                .ephemeral_resources()
-                .into_iter()
-                .map(source)
-                .collect(),
+            ephemeral_resources: provider.ephemeral_resources().into_iter().map(source).collect(),
             list_resources: list_resources.collect(),
             actions: actions.collect(),
             functions: functions.collect(),
@@ -112,37 +105,27 @@ impl Catalog {
             data_sources: self
                 .data_sources
                 .keys()
-                .map(|name| DataSourceMetadata {
-                    type_name: name.clone(),
-                })
+                .map(|name| DataSourceMetadata { type_name: name.clone() })
                 .collect(),
             ephemeral_resources: self
                 .ephemeral_resources
                 .keys()
-                .map(|name| EphemeralResourceMetadata {
-                    type_name: name.clone(),
-                })
+                .map(|name| EphemeralResourceMetadata { type_name: name.clone() })
                 .collect(),
             list_resources: self
                 .list_resources
                 .keys()
-                .map(|name| ListResourceMetadata {
-                    type_name: name.clone(),
-                })
+                .map(|name| ListResourceMetadata { type_name: name.clone() })
                 .collect(),
             actions: self
                 .actions
                 .keys()
-                .map(|name| ActionMetadata {
-                    type_name: name.clone(),
-                })
+                .map(|name| ActionMetadata { type_name: name.clone() })
                 .collect(),
             resources: self
                 .resources
                 .keys()
-                .map(|name| ResourceMetadata {
-                    type_name: name.clone(),
-                })
+                .map(|name| ResourceMetadata { type_name: name.clone() })
                 .collect(),
             functions: self
                 .functions
@@ -196,16 +179,13 @@ impl Catalog {
         let identity_schemas = self.resources.iter().filter_map(|(name, entry)| {
             let (identity, _) = entry.identity.as_ref()?;
             let attributes =
-                identity
-                    .attributes
-                    .iter()
-                    .map(|(name, description)| IdentityAttribute {
-                        name: (*name).to_owned(),
-                        r#type: Type::String.to_json().to_string().into_bytes(),
-                        required_for_import: true,
-                        optional_for_import: false,
-                        description: description.clone(),
-                    });
+                identity.attributes.iter().map(|(name, description)| IdentityAttribute {
+                    name: (*name).to_owned(),
+                    r#type: Type::String.to_json().to_string().into_bytes(),
+                    required_for_import: true,
+                    optional_for_import: false,
+                    description: description.clone(),
+                });
             Some((
                 name.clone(),
                 ResourceIdentitySchema {
@@ -245,10 +225,7 @@ impl Catalog {
                 deprecation_message: String::new(),
             }
         };
-        self.functions
-            .iter()
-            .map(|(name, function)| (name.clone(), on_wire(function)))
-            .collect()
+        self.functions.iter().map(|(name, function)| (name.clone(), on_wire(function))).collect()
     }
 }
 

@@ -31,8 +31,7 @@ impl Call<'_> {
             Err(diagnostics) => diagnostics,
             Ok((config, entry)) => {
                 let validate = async move { entry.object.validate(&config).await };
-                work.run(self.rpc, &self.type_name, validate, |failed| failed)
-                    .await
+                work.run(self.rpc, &self.type_name, validate, |failed| failed).await
             }
         };
         to_wire::diagnostics(diagnostics)

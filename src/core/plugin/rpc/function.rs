@@ -13,16 +13,10 @@ pub(super) async fn call(
     request: wire::call_function::Request,
 ) -> wire::call_function::Response {
     match evaluate(rpc, request).await {
-        Ok(result) => wire::call_function::Response {
-            result: Some(result),
-            error: None,
-        },
+        Ok(result) => wire::call_function::Response { result: Some(result), error: None },
         Err((text, function_argument)) => wire::call_function::Response {
             result: None,
-            error: Some(FunctionError {
-                text,
-                function_argument,
-            }),
+            error: Some(FunctionError { text, function_argument }),
         },
     }
 }
@@ -37,10 +31,7 @@ async fn evaluate(
     let parameters = &callable.signature.parameters;
     let (given, expected) = (request.arguments.len(), parameters.len());
     if given != expected {
-        return Err((
-            format!("{name} takes {expected} argument(s), not {given}"),
-            None,
-        ));
+        return Err((format!("{name} takes {expected} argument(s), not {given}"), None));
     }
     let mut arguments = Vec::new();
     for (index, (argument, (name, ty, _))) in (0..).zip(request.arguments.iter().zip(parameters)) {
@@ -49,12 +40,7 @@ async fn evaluate(
     }
     let function = Arc::clone(&callable.function);
     let work = async move { function.call(arguments).await };
-    let failed = |_| {
-        Err((
-            "bug in the provider: the function panicked".to_owned(),
-            None,
-        ))
-    };
+    let failed = |_| Err(("bug in the provider: the function panicked".to_owned(), None));
     let result = rpc.work.run("CallFunction", name, work, failed).await?;
     let (result, defect) = encode(result, &callable.signature.result);
     if defect.has_errors() {

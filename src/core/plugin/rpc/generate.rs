@@ -22,8 +22,5 @@ pub(super) fn config(rpc: &Rpc, request: &Request) -> Response {
         Ok((config, diagnostics)) => (Some(config), diagnostics),
         Err(diagnostics) => (None, diagnostics),
     };
-    Response {
-        config,
-        diagnostics: to_wire::diagnostics(diagnostics),
-    }
+    Response { config, diagnostics: to_wire::diagnostics(diagnostics) }
 }

@@ -11,8 +11,8 @@ pub(super) fn check(config: &Value) -> Result<(), Problems> {
         let length = longest(value);
         if length > MAX_ELEMENTS {
             let detail = format!(
-                "{name} contains a collection of {length} elements, but the limit is {MAX_ELEMENTS}. \
-                 Check the expression that generates it."
+                "{name} contains a collection of {length} elements, but the limit is \
+                 {MAX_ELEMENTS}. Check the expression that generates it."
             );
             let error = Problem::error("Too many elements", detail);
             return Err(error.at(Segment::Name(name.clone())).into());

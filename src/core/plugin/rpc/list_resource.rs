@@ -32,25 +32,17 @@ pub(super) async fn validate(rpc: &Rpc, request: validation::Request) -> validat
         Err(diagnostics) => diagnostics,
         Ok((config, object)) => {
             let work = async move { object.validate(&config).await };
-            rpc.work
-                .run("ValidateListResourceConfig", type_name, work, |f| f)
-                .await
+            rpc.work.run("ValidateListResourceConfig", type_name, work, |f| f).await
         }
     };
-    validation::Response {
-        diagnostics: to_wire::diagnostics(diagnostics),
-    }
+    validation::Response { diagnostics: to_wire::diagnostics(diagnostics) }
 }
 
 /// The events of a listing. Problems come first, because Core stops reading at the limit.
 pub(super) async fn list(rpc: &Rpc, request: Request) -> Vec<Event> {
-    let (results, diagnostics) = results(rpc, &request)
-        .await
-        .unwrap_or_else(|diagnostics| (Vec::new(), diagnostics));
-    let first = Event {
-        diagnostic: to_wire::diagnostics(diagnostics),
-        ..Event::default()
-    };
+    let (results, diagnostics) =
+        results(rpc, &request).await.unwrap_or_else(|diagnostics| (Vec::new(), diagnostics));
+    let first = Event { diagnostic: to_wire::diagnostics(diagnostics), ..Event::default() };
     // Core rejects an event that has neither an identity nor a diagnostic.
     let first = Some(first).filter(|event| !event.diagnostic.is_empty());
     first.into_iter().chain(results).collect()
@@ -78,9 +70,8 @@ async fn results(rpc: &Rpc, request: &Request) -> Result<(Vec<Event>, Problems),
             .hint("Raise limit in the list block.");
         found.truncate(limit);
     }
-    let events = found
-        .into_iter()
-        .map(|listed| event(&entry, listed, request.include_resource_object));
+    let events =
+        found.into_iter().map(|listed| event(&entry, listed, request.include_resource_object));
     Ok((events.collect(), diagnostics))
 }
 

@@ -43,10 +43,7 @@ pub(crate) struct Rpc {
 
 impl Rpc {
     pub(crate) fn new(provider: Arc<dyn Provider>) -> Self {
-        Self {
-            catalog: Arc::new(Catalog::new(&provider)),
-            work: Work::new(provider),
-        }
+        Self { catalog: Arc::new(Catalog::new(&provider)), work: Work::new(provider) }
     }
 
     /// Reports an error if no ephemeral resource has this name.
@@ -83,7 +80,8 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
     })
 }
 
-/// Like [`decode`], and applies the limits of a configuration. A state has none, so that it can always be read.
+/// Like [`decode`], and applies the limits of a configuration. A state has none, so that it can
+/// always be read.
 fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
     let config = decode(value, ty)?;
     length::check(&config)?;
@@ -100,24 +98,17 @@ fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Problems) {
             "Bug in the provider: a value does not match its schema",
             format!(
                 "The provider returned an invalid value for {}, which was omitted. Please report \
-             this.",
+                 this.",
                 invalid_paths.join(", ")
             ),
         );
     }
-    let value = DynamicValue {
-        msgpack: msgpack::encode_state(&value, ty),
-        json: Vec::new(),
-    };
+    let value = DynamicValue { msgpack: msgpack::encode_state(&value, ty), json: Vec::new() };
     (value, diagnostics)
 }
 
 fn unknown_type(name: &str) -> Problems {
-    Problem::error(
-        "Unknown type",
-        format!("This provider does not support {name}."),
-    )
-    .into()
+    Problem::error("Unknown type", format!("This provider does not support {name}.")).into()
 }
 
 #[tonic::async_trait]
@@ -154,9 +145,7 @@ impl Service for Rpc {
             Err(diagnostics) => diagnostics,
             Ok(config) => {
                 let work = async move { provider.validate(&config).await };
-                self.work
-                    .run("PrepareProviderConfig", "provider", work, |failed| failed)
-                    .await
+                self.work.run("PrepareProviderConfig", "provider", work, |failed| failed).await
             }
         };
         Ok(Response::new(wire::prepare_provider_config::Response {
@@ -176,9 +165,7 @@ impl Service for Rpc {
             Err(diagnostics) => diagnostics,
             Ok(config) => {
                 let work = async move { provider.configure(config).await };
-                self.work
-                    .run("Configure", "provider", work, |failed| failed)
-                    .await
+                self.work.run("Configure", "provider", work, |failed| failed).await
             }
         };
         Ok(Response::new(wire::configure::Response {
@@ -273,9 +260,7 @@ impl Service for Rpc {
             config: request.config,
         };
         let diagnostics = call.validate(&self.work).await;
-        Ok(Response::new(wire::validate_data_source_config::Response {
-            diagnostics,
-        }))
+        Ok(Response::new(wire::validate_data_source_config::Response { diagnostics }))
     }
 
     async fn read_data_source(
@@ -290,11 +275,7 @@ impl Service for Rpc {
             config: request.config,
         };
         let (state, diagnostics) = call.read(&self.work).await;
-        Ok(Response::new(wire::read_data_source::Response {
-            state,
-            diagnostics,
-            deferred: None,
-        }))
+        Ok(Response::new(wire::read_data_source::Response { state, diagnostics, deferred: None }))
     }
 
     async fn generate_resource_config(
@@ -317,9 +298,7 @@ impl Service for Rpc {
             config: request.config,
         };
         let diagnostics = call.validate(&self.work).await;
-        Ok(Response::new(
-            wire::validate_ephemeral_resource_config::Response { diagnostics },
-        ))
+        Ok(Response::new(wire::validate_ephemeral_resource_config::Response { diagnostics }))
     }
 
     async fn open_ephemeral_resource(

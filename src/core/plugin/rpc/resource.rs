@@ -54,9 +54,7 @@ impl Entry<dyn Resource> {
         }
         let (identity_data, defect) = encode(after, ty);
         diagnostics.extend(defect);
-        Some(ResourceIdentityData {
-            identity_data: Some(identity_data),
-        })
+        Some(ResourceIdentityData { identity_data: Some(identity_data) })
     }
 
     /// Encodes a plan or state, with its write-only values set to null.
@@ -84,26 +82,20 @@ pub(super) async fn validate(
                     all.push(
                         Problem::error(
                             format!("{path} requires a newer CLI"),
-                            "Write-only attributes require Terraform 1.11 or OpenTofu 1.11, or later.",
+                            "Write-only attributes require Terraform 1.11 or OpenTofu 1.11, or \
+                             later.",
                         )
                         .at(path),
                     );
                 }
             }
             let work = async move { entry.object.validate(&config).await };
-            let run = rpc.work.run(
-                "ValidateResourceTypeConfig",
-                &request.type_name,
-                work,
-                |f| f,
-            );
+            let run = rpc.work.run("ValidateResourceTypeConfig", &request.type_name, work, |f| f);
             all.extend(run.await);
             all
         }
     };
-    wire::validate_resource_type_config::Response {
-        diagnostics: to_wire::diagnostics(diagnostics),
-    }
+    wire::validate_resource_type_config::Response { diagnostics: to_wire::diagnostics(diagnostics) }
 }
 
 pub(super) async fn upgrade(
@@ -131,21 +123,11 @@ async fn upgraded(
 ) -> Result<(Value, ResourceEntry), Problems> {
     let entry = find(rpc, &request.type_name)?;
     let unreadable = |reason: String| -> Problems {
-        Problem::error(
-            format!("Cannot read the state of {}", request.type_name),
-            reason,
-        )
-        .into()
+        Problem::error(format!("Cannot read the state of {}", request.type_name), reason).into()
     };
-    let raw = request
-        .raw_state
-        .as_ref()
-        .map(|raw| raw.json.as_slice())
-        .unwrap_or_default();
+    let raw = request.raw_state.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
     if raw.is_empty() {
-        return Err(unreadable(
-            "The state is in a format from before Terraform 0.12.".to_owned(),
-        ));
+        return Err(unreadable("The state is in a format from before Terraform 0.12.".to_owned()));
     }
     let state = if request.version == entry.schema.version {
         json::from_slice(raw, &entry.ty).map_err(unreadable)?
@@ -153,9 +135,7 @@ async fn upgraded(
         let raw = serde_json::from_slice(raw).map_err(|error| unreadable(error.to_string()))?;
         let (object, version) = (Arc::clone(&entry.object), request.version);
         let work = async move { object.upgrade(version, raw).await };
-        rpc.work
-            .run("UpgradeResourceState", &request.type_name, work, Err)
-            .await?
+        rpc.work.run("UpgradeResourceState", &request.type_name, work, Err).await?
     };
     Ok((state, entry))
 }
@@ -165,11 +145,7 @@ pub(super) fn upgrade_identity(
     request: &wire::upgrade_resource_identity::Request,
 ) -> wire::upgrade_resource_identity::Response {
     let upgraded = find(rpc, &request.type_name).and_then(|entry| {
-        let raw = request
-            .raw_identity
-            .as_ref()
-            .map(|raw| raw.json.as_slice())
-            .unwrap_or_default();
+        let raw = request.raw_identity.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
         let unreadable = |reason: String| -> Problems {
             Problem::error("Cannot read the resource identity", reason).into()
         };
@@ -178,10 +154,7 @@ pub(super) fn upgrade_identity(
             .ok_or_else(|| unreadable("This resource type has no identity.".to_owned()))?;
         let value = json::from_slice(raw, ty).map_err(unreadable)?;
         let mut diagnostics = Problems::new();
-        Ok((
-            entry.write_identity(&Value::Null, value, &mut diagnostics),
-            diagnostics,
-        ))
+        Ok((entry.write_identity(&Value::Null, value, &mut diagnostics), diagnostics))
     });
     let (upgraded_identity, diagnostics) =
         upgraded.unwrap_or_else(|diagnostics| (None, diagnostics));
@@ -219,10 +192,7 @@ pub(super) async fn read(
     let object = Arc::clone(&entry.object);
     let work = async move { object.read(current).await };
     let failed = |failed| Outcome::unchanged(before.clone(), failed);
-    let outcome = rpc
-        .work
-        .run("ReadResource", &request.type_name, work, failed)
-        .await;
+    let outcome = rpc.work.run("ReadResource", &request.type_name, work, failed).await;
     let mut diagnostics = outcome.diagnostics;
     let new_identity = if outcome.state.is_null() {
         None
@@ -268,18 +238,13 @@ pub(super) async fn plan(
     };
     let object = Arc::clone(&entry.object);
     if change.planned.is_null() {
-        let current = Current {
-            state: change.prior,
-            private: change.private,
-            identity: change.identity,
-        };
+        let current =
+            Current { state: change.prior, private: change.private, identity: change.identity };
         let work = async move { object.plan_delete(current).await };
         let kept = request.prior_private;
         let failed = |diagnostics| (kept, diagnostics);
-        let (planned_private, diagnostics) = rpc
-            .work
-            .run("PlanResourceChange", &request.type_name, work, failed)
-            .await;
+        let (planned_private, diagnostics) =
+            rpc.work.run("PlanResourceChange", &request.type_name, work, failed).await;
         return wire::plan_resource_change::Response {
             planned_state: Some(encode(Value::Null, &entry.ty).0),
             planned_private,
@@ -296,17 +261,10 @@ pub(super) async fn plan(
         identity: before.identity.clone(),
         diagnostics,
     };
-    let plan = rpc
-        .work
-        .run("PlanResourceChange", &request.type_name, work, failed)
-        .await;
+    let plan = rpc.work.run("PlanResourceChange", &request.type_name, work, failed).await;
     let mut diagnostics = plan.diagnostics;
     // A replacement is planned as a create, and may get a different identity.
-    let known = if before.prior.is_null() {
-        Value::Null
-    } else {
-        before.identity
-    };
+    let known = if before.prior.is_null() { Value::Null } else { before.identity };
     let planned_identity = entry.write_identity(&known, plan.identity, &mut diagnostics);
     let (planned_state, defect) = entry.write_state(plan.planned);
     diagnostics.extend(defect);
@@ -371,10 +329,7 @@ pub(super) async fn apply(
     // Created inside the task, so that its parent is the span of the RPC.
     let work = async move { work.instrument(tracing::info_span!("apply", subject)).await };
     let failed = |failed| Outcome::unchanged(before.clone(), failed);
-    let outcome = rpc
-        .work
-        .run("ApplyResourceChange", &request.type_name, work, failed)
-        .await;
+    let outcome = rpc.work.run("ApplyResourceChange", &request.type_name, work, failed).await;
     let mut defects = Problems::new();
     let new_identity = if outcome.state.is_null() {
         None
@@ -398,7 +353,8 @@ pub(super) async fn apply(
     }
 }
 
-/// Merges the warnings into the first, so that a destroy lists what it has left behind in one place.
+/// Merges the warnings into the first, so that a destroy lists what it has left behind in one
+/// place.
 fn with_one_warning(problems: Problems) -> Problems {
     let (mut merged, warnings): (Vec<Problem>, Vec<Problem>) =
         problems.0.into_iter().partition(Problem::is_error);
@@ -443,12 +399,7 @@ pub(super) async fn import(
     };
     let object = Arc::clone(&entry.object);
     let work = async move { object.import(target).await };
-    let run = rpc.work.run(
-        "ImportResourceState",
-        &request.type_name,
-        work,
-        Outcome::absent,
-    );
+    let run = rpc.work.run("ImportResourceState", &request.type_name, work, Outcome::absent);
     let outcome = run.await;
     let mut diagnostics = outcome.diagnostics;
     let mut imported = Vec::new();

@@ -34,10 +34,7 @@ impl Drop for Running {
 
 impl Work {
     pub(super) fn new(provider: Arc<dyn Provider>) -> Self {
-        Self {
-            provider,
-            running: watch::Sender::new(0),
-        }
+        Self { provider, running: watch::Sender::new(0) }
     }
 
     /// Asks the provider to stop at its next safe point. Returns the message if that panics.
@@ -97,8 +94,7 @@ impl Work {
             "{panic}\n\nThe state is unchanged. Any changes that were already made remain, and \
              the next apply detects them and continues."
         );
-        let hint = "Run again with TF_LOG=debug and \
-             report the output.";
+        let hint = "Run again with TF_LOG=debug and report the output.";
         failed(Problem::error(summary, detail).with_hint(hint).into())
     }
 }

@@ -33,11 +33,7 @@ impl Work for Script {
         let wave = waves.pop_front().unwrap_or_default();
         let mut left = wave.clone();
         left.extend(waves.iter().flatten());
-        Ok(Next {
-            wave,
-            left,
-            blocked: Vec::new(),
-        })
+        Ok(Next { wave, left, blocked: Vec::new() })
     }
 
     async fn apply(&self, step: &Step) -> Result<Ensure, Broken> {
@@ -60,10 +56,7 @@ impl Work for Script {
 async fn run_all(waves: &[&[Step]], ensure: Ensure) -> Result<usize, Error<Step, Broken>> {
     let waves = waves.iter().map(|wave| wave.to_vec()).collect();
     let (_sender, stop) = watch::channel(false);
-    let limits = Limits {
-        timeout: Duration::from_mins(1),
-        stop,
-    };
+    let limits = Limits { timeout: Duration::from_mins(1), stop };
     let done = run(&Script(Mutex::new(waves), ensure), limits).await?;
     Ok(done.len())
 }
@@ -74,38 +67,22 @@ const B: &[Step] = &[Step("b", 1)];
 #[tokio::test]
 async fn stops_waves_that_undo_each_other() {
     let waves = [A, B, A, B, A, B, A, B];
-    let error = run_all(&waves, Ensure::Updated)
-        .await
-        .expect_err("it goes in circles");
+    let error = run_all(&waves, Ensure::Updated).await.expect_err("it goes in circles");
     assert!(matches!(error, Error::Stuck(Step("a", 1))), "{error}");
-    let done = run_all(&[A, B, A, B], Ensure::Updated)
-        .await
-        .expect("it came to an end");
+    let done = run_all(&[A, B, A, B], Ensure::Updated).await.expect("it came to an end");
     assert_eq!(done, 4);
     // Repeating a step that changes nothing counts as waiting.
-    let done = run_all(&waves, Ensure::NotNeeded)
-        .await
-        .expect("nothing was done");
+    let done = run_all(&waves, Ensure::NotNeeded).await.expect("nothing was done");
     assert_eq!(done, 0);
-    let error = run_all(&[A, A], Ensure::Updated)
-        .await
-        .expect_err("it did not help");
+    let error = run_all(&[A, A], Ensure::Updated).await.expect_err("it did not help");
     assert!(matches!(error, Error::Stuck(_)), "{error}");
 }
 
 #[tokio::test]
 async fn remaining_steps_exclude_those_completed_in_other_lanes() {
-    let first = [
-        Step("a", 1),
-        Step("a", 9),
-        Step("a", 2),
-        Step("b", 1),
-        Step("b", 2),
-    ];
+    let first = [Step("a", 1), Step("a", 9), Step("a", 2), Step("b", 1), Step("b", 2)];
     let waves = [&first[..], &[Step("c", 1)]];
-    let error = run_all(&waves, Ensure::Updated)
-        .await
-        .expect_err("a9 fails");
+    let error = run_all(&waves, Ensure::Updated).await.expect_err("a9 fails");
     let Error::Step { step, left, .. } = error else {
         panic!("{error}");
     };
@@ -175,11 +152,7 @@ impl Work for Endless {
     type Error = Broken;
 
     async fn next(&self) -> Result<Next<Step>, Broken> {
-        Ok(Next {
-            wave: A.to_vec(),
-            left: A.to_vec(),
-            blocked: Vec::new(),
-        })
+        Ok(Next { wave: A.to_vec(), left: A.to_vec(), blocked: Vec::new() })
     }
 
     async fn apply(&self, _: &Step) -> Result<Ensure, Broken> {
@@ -204,14 +177,8 @@ impl Work for Endless {
 async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
     for (is_interruptible, timeout_ms) in [(false, 100), (true, 60_000)] {
         let (sender, stop) = watch::channel(false);
-        let limits = Limits {
-            timeout: Duration::from_millis(timeout_ms),
-            stop,
-        };
-        let work = Endless {
-            is_interruptible,
-            began: Notify::new(),
-        };
+        let limits = Limits { timeout: Duration::from_millis(timeout_ms), stop };
+        let work = Endless { is_interruptible, began: Notify::new() };
         let request = async {
             work.began.notified().await;
             sender.send(true).expect("the run is in progress");
@@ -240,20 +207,12 @@ impl Work for Converging {
 
     async fn next(&self) -> Result<Next<Step>, Broken> {
         let wave = Vec::from_iter((Instant::now() < self.0).then_some(Step("a", 1)));
-        Ok(Next {
-            left: wave.clone(),
-            wave,
-            blocked: Vec::new(),
-        })
+        Ok(Next { left: wave.clone(), wave, blocked: Vec::new() })
     }
 
     async fn apply(&self, _: &Step) -> Result<Ensure, Broken> {
         tokio::time::sleep(Duration::from_secs(3)).await;
-        if Instant::now() < self.0 {
-            Err(Broken)
-        } else {
-            Ok(Ensure::Updated)
-        }
+        if Instant::now() < self.0 { Err(Broken) } else { Ok(Ensure::Updated) }
     }
 
     fn lane(&self, _: &Step) -> String {
@@ -271,19 +230,11 @@ async fn logs_what_a_long_step_waits_for() {
     let work = Converging(Instant::now() + Duration::from_secs(12));
     let (_sender, stop) = watch::channel(false);
     let timeout = Duration::from_secs(30);
-    run(&work, Limits { timeout, stop })
-        .await
-        .expect("it converges");
+    run(&work, Limits { timeout, stop }).await.expect("it converges");
     let lines = log.lines();
     assert_eq!(
         lines[..2],
-        [
-            "a1: running for 2 s",
-            "a1: running for 12 s (last attempt: it broke)"
-        ]
+        ["a1: running for 2 s", "a1: running for 12 s (last attempt: it broke)"]
     );
-    assert!(
-        lines.len() == 3 && lines[2].starts_with("a1: done in 12."),
-        "{lines:?}"
-    );
+    assert!(lines.len() == 3 && lines[2].starts_with("a1: done in 12."), "{lines:?}");
 }

@@ -1,9 +1,6 @@
 //! The `ssh` and `ssh_profile` blocks of the provider.
 
-#![allow(
-    clippy::doc_markdown,
-    reason = "the doc comments are the descriptions in the schema"
-)]
+#![allow(clippy::doc_markdown, reason = "the doc comments are the descriptions in the schema")]
 
 use model::{Attr, AttributeName, Block, List, Model};
 
@@ -13,8 +10,8 @@ pub struct SshConfig {
     /// SSH settings for all hosts.
     #[tf(block)]
     pub(super) ssh: Attr<DefaultProfile>,
-    /// Alternative SSH settings for the nodes that select them. A profile inherits nothing from the `ssh` block or its
-    /// environment variables.
+    /// Alternative SSH settings for the nodes that select them. A profile inherits nothing from the
+    /// `ssh` block or its environment variables.
     #[tf(block)]
     pub(super) ssh_profile: List<NamedProfile>,
 }
@@ -44,17 +41,19 @@ pub struct Connection {
     /// Timeout of each connection attempt. Default: `"10s"`.
     #[tf(optional)]
     pub connect_timeout: Attr<String>,
-    /// Path of an OpenSSH client configuration, such as `~/.ssh/config`, which supplies the settings that this block omits.
-    /// Requires the `ssh` binary. By default no such file is read.
+    /// Path of an OpenSSH client configuration, such as `~/.ssh/config`, which supplies the
+    /// settings that this block omits. Requires the `ssh` binary. By default no such file is read.
     #[tf(optional)]
     pub config_file: Attr<String>,
-    /// Shell command whose standard input and output carry the connection, like OpenSSH's `ProxyCommand`. `%h`, `%p` and
-    /// `%r` are replaced with the host, port and user. With jump hosts, it connects to the first one.
+    /// Shell command whose standard input and output carry the connection, like OpenSSH's
+    /// `ProxyCommand`. `%h`, `%p` and `%r` are replaced with the host, port and user. With jump
+    /// hosts, it connects to the first one.
     #[tf(optional)]
     pub proxy_command: Attr<String>,
-    /// Accepts the key of a host that is not in known hosts at the first login, pins it in the resource's `host_keys`, and
-    /// enforces it until the node's `machine` changes. The first connection is not verified; prefer `host_key` where you
-    /// can. Does not apply to jump hosts. Default: `false`.
+    /// Accepts the key of a host that is not in known hosts at the first login, pins it in the
+    /// resource's `host_keys`, and enforces it until the node's `machine` changes. The first
+    /// connection is not verified; prefer `host_key` where you can. Does not apply to jump hosts.
+    /// Default: `false`.
     #[tf(optional)]
     pub trust_on_first_use: Attr<bool>,
     /// A jump host through which all hosts are reached. Conflicts with `jump_host`.
@@ -82,32 +81,35 @@ pub struct LoginConfig {
     /// User to log in as. Default: `root`.
     #[tf(optional)]
     pub user: Attr<String>,
-    /// Path of the private key. A public key file, or an encrypted key without `passphrase`, selects that key in the SSH
-    /// agent. If no credential is configured, the provider tries the agent and the files `~/.ssh/id_ed25519`, `id_ecdsa`
-    /// and `id_rsa`.
+    /// Path of the private key. A public key file, or an encrypted key without `passphrase`,
+    /// selects that key in the SSH agent. If no credential is configured, the provider tries the
+    /// agent and the files `~/.ssh/id_ed25519`, `id_ecdsa` and `id_rsa`.
     #[tf(optional)]
     pub private_key_file: Attr<String>,
-    /// The private key, in OpenSSH, PEM or PuTTY format. OpenSSH and PEM keys may be base64-encoded, or have escaped or
-    /// missing line breaks.
+    /// The private key, in OpenSSH, PEM or PuTTY format. OpenSSH and PEM keys may be
+    /// base64-encoded, or have escaped or missing line breaks.
     #[tf(optional, sensitive)]
     pub private_key: Attr<String>,
     /// Passphrase of the private key.
     #[tf(optional, sensitive)]
     pub passphrase: Attr<String>,
-    /// Path of an SSH certificate for `private_key_file`. Default: the key's path with `-cert.pub` appended, if it exists.
+    /// Path of an SSH certificate for `private_key_file`. Default: the key's path with `-cert.pub`
+    /// appended, if it exists.
     #[tf(optional)]
     pub certificate_file: Attr<String>,
     /// An SSH certificate for `private_key`.
     #[tf(optional)]
     pub certificate: Attr<String>,
-    /// `true` offers all keys of the SSH agent at `SSH_AUTH_SOCK`, and `false` never uses the agent. By default the agent
-    /// is used if no credential is configured, or if `private_key_file` selects one of its keys.
+    /// `true` offers all keys of the SSH agent at `SSH_AUTH_SOCK`, and `false` never uses the
+    /// agent. By default the agent is used if no credential is configured, or if `private_key_file`
+    /// selects one of its keys.
     #[tf(optional)]
     pub agent: Attr<bool>,
     /// Password to log in with.
     #[tf(optional, sensitive)]
     pub password: Attr<String>,
-    /// Path of the file against which host keys are verified. Default: `~/.ssh/known_hosts`, unless `known_hosts` is set.
+    /// Path of the file against which host keys are verified. Default: `~/.ssh/known_hosts`, unless
+    /// `known_hosts` is set.
     #[tf(optional)]
     pub known_hosts_file: Attr<String>,
     /// Content of a known_hosts file. It is used in addition to `known_hosts_file`, if that is set.
@@ -122,20 +124,28 @@ pub struct LoginConfig {
 type Variable<'a> = (AttributeName, &'static str, &'a mut Attr<String>);
 
 impl Connection {
-    /// The attributes that the environment supplies. Those in one group are forms of the same setting.
-    #[rustfmt::skip]
+    /// The attributes that the environment supplies. Those in one group are forms of the same
+    /// setting.
     fn variables(&mut self) -> [Vec<Variable<'_>>; 5] {
         let login = &mut self.login;
         [
             vec![(LoginConfig::USER, "ETCD_SSH_USER", &mut login.user)],
             vec![
                 (LoginConfig::PRIVATE_KEY, "ETCD_SSH_PRIVATE_KEY", &mut login.private_key),
-                (LoginConfig::PRIVATE_KEY_FILE, "ETCD_SSH_PRIVATE_KEY_FILE", &mut login.private_key_file),
+                (
+                    LoginConfig::PRIVATE_KEY_FILE,
+                    "ETCD_SSH_PRIVATE_KEY_FILE",
+                    &mut login.private_key_file,
+                ),
             ],
             vec![(LoginConfig::PASSPHRASE, "ETCD_SSH_PASSPHRASE", &mut login.passphrase)],
             vec![
                 (LoginConfig::KNOWN_HOSTS, "ETCD_SSH_KNOWN_HOSTS", &mut login.known_hosts),
-                (LoginConfig::KNOWN_HOSTS_FILE, "ETCD_SSH_KNOWN_HOSTS_FILE", &mut login.known_hosts_file),
+                (
+                    LoginConfig::KNOWN_HOSTS_FILE,
+                    "ETCD_SSH_KNOWN_HOSTS_FILE",
+                    &mut login.known_hosts_file,
+                ),
             ],
             vec![(Self::CONFIG_FILE, "ETCD_SSH_CONFIG_FILE", &mut self.config_file)],
         ]
@@ -150,8 +160,8 @@ impl Connection {
         block
     }
 
-    /// Fills in the block from the environment. A value that is set in either form, such as `private_key` or
-    /// `private_key_file`, hides the variables of both forms.
+    /// Fills in the block from the environment. A value that is set in either form, such as
+    /// `private_key` or `private_key_file`, hides the variables of both forms.
     pub(super) fn with_environment(mut self, read: impl Fn(&str) -> Option<String>) -> Self {
         for forms in self.variables() {
             if forms.iter().all(|(_, _, value)| value.is_null()) {

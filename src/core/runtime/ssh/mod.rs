@@ -46,18 +46,10 @@ impl Logins {
             let settings = Settings::read(&block.connection, &path, diagnostics);
             if profiles.insert(name.clone(), settings).is_some() {
                 let detail = format!("ssh_profile \"{name}\" is defined more than once.");
-                diagnostics.error(
-                    path.member(NamedProfile::NAME),
-                    "Duplicate SSH profile",
-                    detail,
-                );
+                diagnostics.error(path.member(NamedProfile::NAME), "Duplicate SSH profile", detail);
             }
         }
-        Self {
-            default,
-            profiles,
-            pins: Mutex::default(),
-        }
+        Self { default, profiles, pins: Mutex::default() }
     }
 
     /// How to reach a node. A problem points at an attribute of the node.
@@ -67,15 +59,16 @@ impl Logins {
         Ok(target)
     }
 
-    /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on first use.
+    /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on
+    /// first use.
     pub fn known_target(&self, node: &NodeConfig) -> Result<Target, Problem> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
         Ok(target)
     }
 
-    /// The key that a resource has pinned for this host. Data sources do not know `machine`, so a pin under any value of
-    /// it counts, unless such pins differ.
+    /// The key that a resource has pinned for this host. Data sources do not know `machine`, so a
+    /// pin under any value of it counts, unless such pins differ.
     pub fn existing_pin(&self, node: &NodeConfig) -> Option<FirstUse> {
         let own = self.first_use(node)?;
         if own.key().is_some() {
@@ -92,9 +85,7 @@ impl Logins {
             .map(|(_, pin)| pin.clone())
             .collect();
         let first = pins.first()?;
-        pins.iter()
-            .all(|pin| pin.key() == first.key())
-            .then(|| first.clone())
+        pins.iter().all(|pin| pin.key() == first.key()).then(|| first.clone())
     }
 
     fn settings(&self, node: &NodeConfig) -> Result<&Settings, Problem> {
@@ -103,11 +94,7 @@ impl Logins {
         };
         self.profiles.get(name).ok_or_else(|| {
             let names: Vec<&str> = self.profiles.keys().map(String::as_str).collect();
-            let names = if names.is_empty() {
-                "none".to_owned()
-            } else {
-                names.join(", ")
-            };
+            let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             let cause =
                 format!("The provider has no ssh_profile named \"{name}\" (it has: {names}).");
             Problem::refusal(cause, "").at(NodeConfig::SSH_PROFILE)

@@ -1,6 +1,7 @@
 //! The OpenSSH client configuration of a host, as `ssh -G` evaluates it.
 //!
-//! OpenSSH handles `Host`, `Match` and `Include` itself, so the result cannot differ from that of `ssh HOST`.
+//! OpenSSH handles `Host`, `Match` and `Include` itself, so the result cannot differ from that of
+//! `ssh HOST`.
 
 use std::{
     collections::HashMap,
@@ -45,10 +46,7 @@ pub(super) struct HostConfig {
     pub(super) identity_files: Vec<PathBuf>,
     pub(super) certificate_file: Option<PathBuf>,
     pub(super) identities_only: bool,
-    #[expect(
-        clippy::option_option,
-        reason = "`IdentityAgent none` differs from no such line"
-    )]
+    #[expect(clippy::option_option, reason = "`IdentityAgent none` differs from no such line")]
     pub(super) identity_agent: Option<Option<PathBuf>>,
     pub(super) known_hosts_files: Option<Vec<PathBuf>>,
     pub(super) host_key_alias: Option<String>,
@@ -60,10 +58,7 @@ pub(super) struct HostConfig {
 
 impl ConfigFile {
     pub(super) fn new(path: PathBuf) -> Self {
-        Self {
-            path,
-            answers: Mutex::default(),
-        }
+        Self { path, answers: Mutex::default() }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -72,22 +67,17 @@ impl ConfigFile {
 
     /// The content, converted from UTF-16 or CRLF if necessary.
     pub(super) fn text(&self) -> Result<String, String> {
-        input::read(&self.path, input::TEXT_FILE_BYTES)
-            .map(formats::text::decode)
-            .map_err(|error| {
-                format!(
-                    "Reading the SSH configuration {} failed: {error}.",
-                    self.path.display()
-                )
-            })
+        input::read(&self.path, input::TEXT_FILE_BYTES).map(formats::text::decode).map_err(
+            |error| {
+                format!("Reading the SSH configuration {} failed: {error}.", self.path.display())
+            },
+        )
     }
 
     pub(super) fn resolve(&self, query: &Query) -> Result<HostConfig, String> {
         let mut answers = held(&self.answers);
         let answer = answers.entry(query.clone());
-        answer
-            .or_insert_with(|| HostConfig::parse(&self.evaluate(query)?, query))
-            .clone()
+        answer.or_insert_with(|| HostConfig::parse(&self.evaluate(query)?, query)).clone()
     }
 
     fn evaluate(&self, query: &Query) -> Result<String, String> {
@@ -95,9 +85,7 @@ impl ConfigFile {
         // `discover` takes names from remote ledgers, and `Match exec` passes them to a shell.
         let is_plain = |text: &str| {
             !text.starts_with('-')
-                && text
-                    .chars()
-                    .all(|c| c.is_ascii_alphanumeric() || "._-:@".contains(c))
+                && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-:@".contains(c))
         };
         if !is_plain(host) {
             return Err(format!("{host:?} is not a host name or an IP address."));
@@ -114,18 +102,10 @@ impl ConfigFile {
         let copy = tempfile::NamedTempFile::new()
             .and_then(|mut copy| copy.write_all(text.as_bytes()).map(|()| copy))
             .map_err(|error| format!("Writing a temporary copy of {path} failed: {error}."))?;
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "takes milliseconds, once per host"
-        )]
+        #[expect(clippy::disallowed_methods, reason = "takes milliseconds, once per host")]
         let mut command = Command::new("ssh");
-        command
-            .args(["-G", "-T", "-F"])
-            .arg(copy.path())
-            .stdin(Stdio::null());
-        command
-            .env_remove("ETCD_SSH_PRIVATE_KEY")
-            .env_remove("ETCD_SSH_PASSPHRASE");
+        command.args(["-G", "-T", "-F"]).arg(copy.path()).stdin(Stdio::null());
+        command.env_remove("ETCD_SSH_PRIVATE_KEY").env_remove("ETCD_SSH_PASSPHRASE");
         if let Some(user) = &query.user {
             command.args(["-l", user]);
         }
@@ -137,8 +117,8 @@ impl ConfigFile {
         }
         let output = command.args(["--", host]).output().map_err(|error| {
             format!(
-                "Running ssh to evaluate {path} failed: {error}. Install the OpenSSH client, or set config_file (for a \
-                 command: --ssh-config) to none."
+                "Running ssh to evaluate {path} failed: {error}. Install the OpenSSH client, or \
+                 set config_file (for a command: --ssh-config) to none."
             )
         })?;
         if output.status.success() {
@@ -146,10 +126,7 @@ impl ConfigFile {
         }
         let errors = String::from_utf8_lossy(&output.stderr);
         let errors = errors.replace(&copy.path().display().to_string(), &path);
-        Err(format!(
-            "OpenSSH rejects the configuration for {host}: {}",
-            host::shown(errors.trim())
-        ))
+        Err(format!("OpenSSH rejects the configuration for {host}: {}", host::shown(errors.trim())))
     }
 }
 
@@ -170,38 +147,29 @@ impl HostConfig {
         let lines = output.lines().filter_map(|line| line.split_once(' '));
         let all = |keyword: &'static str| {
             let lines = lines.clone().filter(move |(name, _)| *name == keyword);
-            lines
-                .map(|(_, value)| value)
-                .filter(|value| *value != UNSET)
+            lines.map(|(_, value)| value).filter(|value| *value != UNSET)
         };
         let one = |keyword| all(keyword).next().filter(|value| *value != "none");
         let mut config = Self::defaults(query);
-        one("hostname")
-            .unwrap_or(&query.host)
-            .clone_into(&mut config.host_name);
+        one("hostname").unwrap_or(&query.host).clone_into(&mut config.host_name);
         one("user").unwrap_or_default().clone_into(&mut config.user);
         config.port = one("port").and_then(|port| port.parse().ok()).unwrap_or(22);
         let invalid = |option: &str, reason: String| {
-            format!(
-                "{option} of {} in the SSH configuration cannot be used: {reason}.",
-                query.host
-            )
+            format!("{option} of {} in the SSH configuration cannot be used: {reason}.", query.host)
         };
         let path = |option, text| {
-            config
-                .expand_path(text, query)
-                .map_err(|reason| invalid(option, reason))
+            config.expand_path(text, query).map_err(|reason| invalid(option, reason))
         };
         let identity_files = all("identityfile").filter(|file| *file != "none");
         let identity_agent = match all("identityagent").next() {
             None | Some("SSH_AUTH_SOCK") => None,
             Some("none") => Some(None),
-            Some(text) => Some(
-                match text.strip_prefix('$').filter(|name| !name.starts_with('{')) {
+            Some(text) => {
+                Some(match text.strip_prefix('$').filter(|name| !name.starts_with('{')) {
                     Some(name) => env::var_os(name).map(PathBuf::from),
                     None => Some(path("IdentityAgent", text)?),
-                },
-            ),
+                })
+            }
         };
         let proxy_command = one("proxycommand").map(|command| {
             host::expand_tokens(&command.replace("%%", "%%%%"), |token| match token {
@@ -210,9 +178,7 @@ impl HostConfig {
                 other => Err(unsupported(other)),
             })
         });
-        let jumps = one("proxyjump")
-            .into_iter()
-            .flat_map(|hops| hops.split(','));
+        let jumps = one("proxyjump").into_iter().flat_map(|hops| hops.split(','));
         let connect_timeout = one("connecttimeout").and_then(|seconds| seconds.parse().ok());
         Ok(Self {
             identity_files: identity_files
@@ -263,7 +229,8 @@ fn unsupported(token: char) -> String {
     format!("the token %{token} is not supported")
 }
 
-/// `ssh -G` joins paths with spaces and does not quote them, so a new path starts only at `/` or `~`.
+/// `ssh -G` joins paths with spaces and does not quote them, so a new path starts only at `/` or
+/// `~`.
 fn split_paths(text: &str) -> Vec<PathBuf> {
     let mut paths: Vec<String> = Vec::new();
     for word in text.split(' ') {
@@ -272,11 +239,7 @@ fn split_paths(text: &str) -> Vec<PathBuf> {
             _ => paths.push(word.to_owned()),
         }
     }
-    paths
-        .iter()
-        .filter(|path| *path != "none")
-        .map(|path| at_home(path))
-        .collect()
+    paths.iter().filter(|path| *path != "none").map(|path| at_home(path)).collect()
 }
 
 /// `[ssh://][user@]host[:port]`, with an address possibly in brackets.

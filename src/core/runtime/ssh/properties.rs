@@ -5,13 +5,7 @@ use property::{Generator, check, check_mutations};
 use super::openssh::{HostConfig, Query};
 
 fn query(host: &str, user: Option<String>, port: Option<u16>) -> Query {
-    Query {
-        host: host.to_owned(),
-        user,
-        port,
-        default_user: None,
-        ignores_route: false,
-    }
+    Query { host: host.to_owned(), user, port, default_user: None, ignores_route: false }
 }
 
 #[test]
@@ -44,10 +38,10 @@ fn jump_hosts_are_split_into_the_parts_they_were_built_from() {
 
 #[test]
 fn damaged_output_is_read_or_rejected_with_the_name_of_the_host() {
-    let sample = "user ops\nhostname 10.0.1.10\nport 2222\nconnecttimeout 10\n\
-        identityfile ~/.ssh/%h-%p-%r\nidentityagent none\ncertificatefile /a/%n%%.pub\n\
-        userknownhostsfile /a/known hosts ~/b\nproxyjump ssh://a@[fd00::1]:22,b\n\
-        proxycommand tunnel %n %h:%p 100%%\n";
+    let sample = "user ops\nhostname 10.0.1.10\nport 2222\nconnecttimeout 10\nidentityfile \
+                  ~/.ssh/%h-%p-%r\nidentityagent none\ncertificatefile \
+                  /a/%n%%.pub\nuserknownhostsfile /a/known hosts ~/b\nproxyjump \
+                  ssh://a@[fd00::1]:22,b\nproxycommand tunnel %n %h:%p 100%%\n";
     check_mutations(1000, &[sample], |output| {
         match HostConfig::parse(output, &query("db1", None, None)) {
             Ok(config) => {

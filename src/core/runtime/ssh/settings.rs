@@ -1,6 +1,7 @@
 //! One set of SSH settings, and the target that it gives for a node.
 //!
-//! A value of the node wins over the settings, those over the OpenSSH configuration, and that over the default.
+//! A value of the node wins over the settings, those over the OpenSSH configuration, and that over
+//! the default.
 
 mod export;
 
@@ -82,12 +83,9 @@ impl Settings {
             );
         }
         if !block.bastion.is_null() && block.jump_host.elements().next().is_some() {
-            let detail = "Set either bastion or jump_host. To put the bastion into the chain, rename its block to jump_host.";
-            error(
-                Connection::BASTION,
-                "Conflicting jump hosts",
-                detail.to_owned(),
-            );
+            let detail = "Set either bastion or jump_host. To put the bastion into the chain, \
+                          rename its block to jump_host.";
+            error(Connection::BASTION, "Conflicting jump hosts", detail.to_owned());
         }
         let mut jump_hosts = Vec::new();
         if let Some(bastion) = block.bastion.known() {
@@ -110,8 +108,8 @@ impl Settings {
         }
     }
 
-    /// The settings of a command. Unlike the provider, a command reads `~/.ssh/config` by default, and offers the
-    /// agent's keys in addition to a named one.
+    /// The settings of a command. Unlike the provider, a command reads `~/.ssh/config` by default,
+    /// and offers the agent's keys in addition to a named one.
     ///
     /// # Errors
     /// The OpenSSH configuration cannot be read.
@@ -134,16 +132,9 @@ impl Settings {
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
     pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
         let bad = |member: AttributeName, why: String| Problem::refusal(why, "").at(member);
-        let port = node
-            .port
-            .map(parse_port)
-            .transpose()
-            .map_err(|why| bad(NodeConfig::PORT, why))?;
-        let host_key = node
-            .host_key
-            .as_deref()
-            .map(str::parse::<HostKey>)
-            .transpose();
+        let port =
+            node.port.map(parse_port).transpose().map_err(|why| bad(NodeConfig::PORT, why))?;
+        let host_key = node.host_key.as_deref().map(str::parse::<HostKey>).transpose();
         let host_key =
             host_key.map_err(|error| bad(NodeConfig::HOST_KEY, format!("It is {error}.")))?;
         let query = Query {
@@ -153,14 +144,9 @@ impl Settings {
             default_user: Some(DEFAULT_USER),
             ignores_route: !self.jump_hosts.is_empty() || self.proxy_command.is_some(),
         };
-        let config = self
-            .resolve(&query)
-            .map_err(|why| bad(NodeConfig::HOST, why))?;
-        let route = if query.ignores_route {
-            self.configured_route()
-        } else {
-            self.route_to(&config, 0)
-        };
+        let config = self.resolve(&query).map_err(|why| bad(NodeConfig::HOST, why))?;
+        let route =
+            if query.ignores_route { self.configured_route() } else { self.route_to(&config, 0) };
         let mut profile = Profile::new(&config.user);
         (profile.bastion, profile.proxy_command) =
             route.map_err(|why| bad(NodeConfig::HOST, why))?;
@@ -202,15 +188,14 @@ impl Settings {
             if !query.ignores_route {
                 (last, command) = self.route_to(&config, 0)?;
             }
-            last = Some(Bastion {
-                host_key: hop.host_key.clone(),
-                ..hop.login.bastion(config, last)
-            });
+            last =
+                Some(Bastion { host_key: hop.host_key.clone(), ..hop.login.bastion(config, last) });
         }
         Ok((last, command))
     }
 
-    /// The route of `ProxyJump` and `ProxyCommand`. As in OpenSSH, only the first hop of a list has a route of its own.
+    /// The route of `ProxyJump` and `ProxyCommand`. As in OpenSSH, only the first hop of a list has
+    /// a route of its own.
     fn route_to(&self, config: &HostConfig, depth: usize) -> Result<Route, String> {
         if depth > MAX_JUMP_DEPTH {
             return Err(format!(
@@ -218,7 +203,8 @@ impl Settings {
                 config.host_name
             ));
         }
-        // The password and the user are those of the target; keys and known hosts serve the whole route.
+        // The password and the user are those of the target; keys and known hosts serve the whole
+        // route.
         let login = Login {
             keys: self.login.keys.clone(),
             passphrase: self.login.passphrase.clone(),
@@ -228,10 +214,7 @@ impl Settings {
         };
         let (mut last, mut command) = (None, config.proxy_command.clone());
         for (index, hop) in config.jump_hosts.iter().enumerate() {
-            let config = self.resolve(&Query {
-                ignores_route: index > 0,
-                ..hop.clone()
-            })?;
+            let config = self.resolve(&Query { ignores_route: index > 0, ..hop.clone() })?;
             if index == 0 {
                 (last, command) = self.route_to(&config, depth + 1)?;
             }
@@ -251,14 +234,11 @@ impl Settings {
 impl Login {
     fn read(block: &LoginConfig, path: &Path, diagnostics: &mut Problems) -> Self {
         let passphrase = secret(&block.passphrase);
-        let file = block
-            .private_key_file
-            .as_deref()
-            .map(|file| Identity::KeyFile {
-                path: at_home(file),
-                passphrase: passphrase.clone(),
-                certificate_file: block.certificate_file.as_deref().map(at_home),
-            });
+        let file = block.private_key_file.as_deref().map(|file| Identity::KeyFile {
+            path: at_home(file),
+            passphrase: passphrase.clone(),
+            certificate_file: block.certificate_file.as_deref().map(at_home),
+        });
         let inline = secret(&block.private_key).map(|pem| Identity::Key {
             pem,
             passphrase: passphrase.clone(),
@@ -270,14 +250,12 @@ impl Login {
                 |detail| diagnostics.push(Problem::error("Invalid port", detail).at(port_path));
             parse_port(port).map_err(report).ok()
         });
-        let known_file = block
-            .known_hosts_file
-            .as_deref()
-            .map(|file| KnownHosts::File(at_home(file)));
-        let known_text = block.known_hosts.cloned().map(|text| KnownHosts::Text {
-            name: "known_hosts".to_owned(),
-            text,
-        });
+        let known_file =
+            block.known_hosts_file.as_deref().map(|file| KnownHosts::File(at_home(file)));
+        let known_text = block
+            .known_hosts
+            .cloned()
+            .map(|text| KnownHosts::Text { name: "known_hosts".to_owned(), text });
         Self {
             user: block.user.cloned(),
             port,
@@ -308,9 +286,7 @@ impl Login {
         let offers_all = self.agent.unwrap_or(!has_credential) && !config.identities_only;
         identities.extend(match (self.agent, socket) {
             // The login then reports that there is no agent.
-            (Some(true), None) => Some(Identity::Agent {
-                socket: PathBuf::new(),
-            }),
+            (Some(true), None) => Some(Identity::Agent { socket: PathBuf::new() }),
             (Some(false), _) | (None, None) => None,
             (_, Some(socket)) if offers_all => Some(Identity::Agent { socket }),
             (_, Some(socket)) => Some(Identity::AgentSelection { socket }),
@@ -364,9 +340,7 @@ fn check_proxy_command(command: &str) -> Result<String, String> {
     }
     host::expand_tokens(command, |token| match token {
         'h' | 'p' | 'r' => Ok(String::new()),
-        other => Err(format!(
-            "%{other} is not one of the tokens %h, %p, %r and %%"
-        )),
+        other => Err(format!("%{other} is not one of the tokens %h, %p, %r and %%")),
     })
 }
 
@@ -376,9 +350,7 @@ fn parse_port(port: i64) -> Result<u16, String> {
 }
 
 fn agent_socket() -> Option<PathBuf> {
-    env::var_os("SSH_AUTH_SOCK")
-        .filter(|path| !path.is_empty())
-        .map(PathBuf::from)
+    env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 fn secret(value: &Attr<String>) -> Option<Secret> {

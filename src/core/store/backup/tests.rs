@@ -35,11 +35,7 @@ async fn whole(places: Places<'_>, size: usize) -> Result<Written, Error> {
 async fn only_a_whole_snapshot_becomes_a_backup() {
     let place = tempfile::tempdir().expect("a directory");
     let directory = Directory::new(place.path());
-    let places = Places {
-        bucket: None,
-        folder: "",
-        directory: Some(&directory),
-    };
+    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
     let cut = back_up(places, &[&[7; 1000]]).await;
     assert_eq!(cut.expect_err("it was cut off").kind, Kind::Damaged);
     assert_eq!(directory.list(), Ok(Vec::new()));
@@ -70,49 +66,18 @@ async fn reports_a_full_disk_and_leaves_no_file() {
     let unfinished = directory.path(&format!("{}.part", name.snapshot()));
     std::fs::create_dir_all(unfinished.parent().expect("a folder")).expect("a folder");
     std::os::unix::fs::symlink("/dev/full", unfinished).expect("a link");
-    let places = Places {
-        bucket: None,
-        folder: "",
-        directory: Some(&directory),
-    };
+    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
     let full = whole(places, 1000).await.expect_err("no room");
-    assert_eq!(
-        (full.kind, full.hint()),
-        (Kind::Full, "Free some space, or raise the quota.")
-    );
+    assert_eq!((full.kind, full.hint()), (Kind::Full, "Free some space, or raise the quota."));
     assert_eq!(directory.list(), Ok(Vec::new()));
 }
 
 /// Bucket faults, each with the expected text of the error and of the hint.
 const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
-    (
-        "PutObject",
-        Fault::Error(503, "SlowDown"),
-        1000,
-        "(SlowDown)",
-        "",
-    ),
-    (
-        "UploadPart",
-        Fault::Error(500, "InternalError"),
-        LARGE,
-        "(InternalError)",
-        "",
-    ),
-    (
-        "UploadPart",
-        Fault::Cut,
-        LARGE,
-        "writing s3://acme/",
-        "firewall",
-    ),
-    (
-        "CompleteMultipartUpload",
-        Fault::Error(500, "InternalError"),
-        LARGE,
-        "(InternalError)",
-        "",
-    ),
+    ("PutObject", Fault::Error(503, "SlowDown"), 1000, "(SlowDown)", ""),
+    ("UploadPart", Fault::Error(500, "InternalError"), LARGE, "(InternalError)", ""),
+    ("UploadPart", Fault::Cut, LARGE, "writing s3://acme/", "firewall"),
+    ("CompleteMultipartUpload", Fault::Error(500, "InternalError"), LARGE, "(InternalError)", ""),
     (
         "PutObject",
         Fault::Error(403, "RequestTimeTooSkewed"),
@@ -120,13 +85,7 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         "(RequestTimeTooSkewed)",
         "Synchronize the clock",
     ),
-    (
-        "PutObject",
-        Fault::Error(400, "ExpiredToken"),
-        1000,
-        "(ExpiredToken)",
-        "new credentials",
-    ),
+    ("PutObject", Fault::Error(400, "ExpiredToken"), 1000, "(ExpiredToken)", "new credentials"),
     (
         "CreateMultipartUpload",
         Fault::Error(403, "InvalidAccessKeyId"),
@@ -134,13 +93,7 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         "(InvalidAccessKeyId)",
         "Check the credentials",
     ),
-    (
-        "ListObjectsV2",
-        Fault::Error(404, "NoSuchBucket"),
-        1000,
-        "(NoSuchBucket)",
-        "Check the name",
-    ),
+    ("ListObjectsV2", Fault::Error(404, "NoSuchBucket"), 1000, "(NoSuchBucket)", "Check the name"),
     (
         "PutObject",
         Fault::Error(301, "PermanentRedirect"),
@@ -155,50 +108,28 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         "(XMinioStorageFull)",
         "Free some space",
     ),
-    (
-        "PutObject",
-        Fault::Error(400, "BadDigest"),
-        1000,
-        "(BadDigest)",
-        "",
-    ),
-    (
-        "PutObject",
-        Fault::Damage,
-        1000,
-        "does not match the uploaded data",
-        "",
-    ),
+    ("PutObject", Fault::Error(400, "BadDigest"), 1000, "(BadDigest)", ""),
+    ("PutObject", Fault::Damage, 1000, "does not match the uploaded data", ""),
 ];
 
 #[tokio::test]
 async fn a_bucket_that_fails_has_no_backup_and_says_why() {
     // Not `array::map`, which would put all futures on the stack.
-    let cases = FAULTS
-        .into_iter()
-        .map(|(operation, fault, size, why, hint)| async move {
-            let cloud = Cloud::start();
-            let bucket = bucket(&cloud).await;
-            let places = Places {
-                bucket: Some(&bucket),
-                folder: "k8s/",
-                directory: None,
-            };
-            cloud.fail(operation, fault);
-            let failed = whole(places, size).await.expect_err(why);
-            assert!(failed.to_string().contains(why), "{operation}: {failed}");
-            assert!(
-                failed.hint().contains(hint),
-                "{operation}: {}",
-                failed.hint()
-            );
-            let objects = cloud.objects().into_iter();
-            let names = objects.filter_map(|path| BackupName::parse(&path));
-            assert_eq!(names.filter(|(_, is_manifest)| *is_manifest).count(), 0);
-            assert_eq!(cloud.unfinished_uploads(), 0, "{operation}");
-            cloud.heal();
-            whole(places, size).await.expect("it works again");
-        });
+    let cases = FAULTS.into_iter().map(|(operation, fault, size, why, hint)| async move {
+        let cloud = Cloud::start();
+        let bucket = bucket(&cloud).await;
+        let places = Places { bucket: Some(&bucket), folder: "k8s/", directory: None };
+        cloud.fail(operation, fault);
+        let failed = whole(places, size).await.expect_err(why);
+        assert!(failed.to_string().contains(why), "{operation}: {failed}");
+        assert!(failed.hint().contains(hint), "{operation}: {}", failed.hint());
+        let objects = cloud.objects().into_iter();
+        let names = objects.filter_map(|path| BackupName::parse(&path));
+        assert_eq!(names.filter(|(_, is_manifest)| *is_manifest).count(), 0);
+        assert_eq!(cloud.unfinished_uploads(), 0, "{operation}");
+        cloud.heal();
+        whole(places, size).await.expect("it works again");
+    });
     join_all(cases).await;
 }
 
@@ -206,11 +137,7 @@ async fn a_bucket_that_fails_has_no_backup_and_says_why() {
 async fn a_copy_on_the_disk_survives_a_bucket_that_fails() {
     let (place, cloud) = (tempfile::tempdir().expect("a directory"), Cloud::start());
     let (directory, bucket) = (Directory::new(place.path()), bucket(&cloud).await);
-    let places = Places {
-        bucket: Some(&bucket),
-        folder: "k8s/",
-        directory: Some(&directory),
-    };
+    let places = Places { bucket: Some(&bucket), folder: "k8s/", directory: Some(&directory) };
     for operation in ["UploadPart", "CompleteMultipartUpload"] {
         cloud.fail(operation, Fault::Error(403, "AccessDenied"));
         let written = whole(places, LARGE).await.expect("a copy");
@@ -227,46 +154,25 @@ async fn a_copy_on_the_disk_survives_a_bucket_that_fails() {
 async fn kms_encrypts_the_identity_of_a_backup() {
     let (place, cloud) = (tempfile::tempdir().expect("a directory"), Cloud::start());
     let directory = Directory::new(place.path());
-    let places = Places {
-        bucket: None,
-        folder: "",
-        directory: Some(&directory),
-    };
+    let places = Places { bucket: None, folder: "", directory: Some(&directory) };
     let settings = formats::backup::Kms::of("alias/backups", Some(cloud.endpoint()), None);
-    let credentials = Credentials {
-        access_key_id: "ops".to_owned(),
-        secret_access_key: "secret".to_owned(),
-    };
+    let credentials =
+        Credentials { access_key_id: "ops".to_owned(), secret_access_key: "secret".to_owned() };
     let (sender, snapshot) = mpsc::channel(10);
     for chunk in [&[7; 10][..], digest(&SHA256, &[7; 10]).as_ref()] {
         sender.send(chunk.to_vec()).await.expect("room for all");
     }
     drop(sender);
     let encryption = Encryption::Kms(settings.clone());
-    let written = super::back_up(
-        places,
-        "k8s",
-        &encryption,
-        Some(&credentials),
-        draft(),
-        snapshot,
-    );
-    let Sealed::Kms {
-        key_id,
-        identity,
-        mut context,
-    } = written.await.expect("a backup").manifest.sealed
+    let written = super::back_up(places, "k8s", &encryption, Some(&credentials), draft(), snapshot);
+    let Sealed::Kms { key_id, identity, mut context } =
+        written.await.expect("a backup").manifest.sealed
     else {
         panic!("a key guards it");
     };
     assert_eq!(key_id, cloud::KEY);
-    let guarded = crate::KmsCiphertext {
-        key_id,
-        secret: identity,
-    };
-    let kms = Kms::open(&settings, Some(&credentials))
-        .await
-        .expect("a client");
+    let guarded = crate::KmsCiphertext { key_id, secret: identity };
+    let kms = Kms::open(&settings, Some(&credentials)).await.expect("a client");
     let identity = kms.reveal(&guarded, &context).await.expect("the identity");
     assert!(identity.starts_with("AGE-SECRET-KEY-"));
     // The encrypted identity is bound to this backup.

@@ -14,10 +14,8 @@ fn key() -> BackupKey {
 }
 
 async fn open(cloud: &Cloud) -> Kms {
-    let credentials = Credentials {
-        access_key_id: "ops".to_owned(),
-        secret_access_key: "secret".to_owned(),
-    };
+    let credentials =
+        Credentials { access_key_id: "ops".to_owned(), secret_access_key: "secret".to_owned() };
     let settings = Settings::of(KEY, Some(cloud.endpoint()), None);
     let kms = Kms::open(&settings, Some(&credentials)).await;
     kms.expect("no request is sent yet")
@@ -43,11 +41,7 @@ async fn creation_waits_until_kms_shows_the_key_and_its_principals() {
 async fn a_failed_creation_deletes_a_key_that_is_not_visible_yet() {
     let cloud = Cloud::start();
     cloud.fail("PutKeyPolicy", Fault::Error(400, "AccessDeniedException"));
-    cloud.fail_times(
-        "ScheduleKeyDeletion",
-        Fault::Error(400, "NotFoundException"),
-        2,
-    );
+    cloud.fail_times("ScheduleKeyDeletion", Fault::Error(400, "NotFoundException"), 2);
     let kms = open(&cloud).await;
     let error = kms.create_key(&key()).await.expect_err("denied");
     assert_eq!(error.kind, Kind::Denied);

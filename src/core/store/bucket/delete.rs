@@ -75,9 +75,9 @@ impl Bucket {
         Ok(all.into_values().collect())
     }
 
-    /// Like [`Self::delete_selected`], but permanently deletes all versions. An object behind a delete
-    /// marker is deleted only if `select` would return it without the markers, so a backup that was
-    /// deleted too early stays recoverable.
+    /// Like [`Self::delete_selected`], but permanently deletes all versions. An object behind a
+    /// delete marker is deleted only if `select` would return it without the markers, so a backup
+    /// that was deleted too early stays recoverable.
     pub async fn delete_selected_versions(
         &self,
         folder: &str,
@@ -85,10 +85,7 @@ impl Bucket {
     ) -> Result<Deleted, Error> {
         let versions = self.versions(folder, MAX_LISTED).await?;
         let (mut current, mut all) = (BTreeMap::new(), BTreeMap::new());
-        for Version {
-            file, is_current, ..
-        } in &versions
-        {
+        for Version { file, is_current, .. } in &versions {
             if *is_current {
                 current.insert(&file.path, file.clone());
                 all.insert(&file.path, file.clone());
@@ -109,10 +106,7 @@ impl Bucket {
             })
             .collect();
         self.delete_targets(&targets).await?;
-        Ok(Deleted {
-            count: selected.len(),
-            keeps_versions: false,
-        })
+        Ok(Deleted { count: selected.len(), keeps_versions: false })
     }
 
     /// All versions under the prefix `folder`, then all delete markers, with the prefix removed.
@@ -193,10 +187,8 @@ impl Bucket {
                 request.headers_mut().insert("content-md5", checksum);
             }
         });
-        let answer = call
-            .send()
-            .await
-            .map_err(|error| self.failed("deleting", &batch[0].path, &error))?;
+        let answer =
+            call.send().await.map_err(|error| self.failed("deleting", &batch[0].path, &error))?;
         let mut failures = answer.errors().iter();
         if let Some(first) = failures.find(|failure| failure.code() != Some("NoSuchKey")) {
             let code = first.code().unwrap_or_default();
@@ -222,9 +214,6 @@ impl Bucket {
 }
 
 fn objects(paths: &[String]) -> Vec<Target> {
-    let object = |path: &String| Target {
-        path: path.clone(),
-        version: None,
-    };
+    let object = |path: &String| Target { path: path.clone(), version: None };
     paths.iter().map(object).collect()
 }

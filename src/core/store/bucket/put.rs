@@ -20,8 +20,8 @@ pub enum Created {
 }
 
 impl Bucket {
-    /// Writes a small object unless it exists. A store without conditional writes replaces it. After
-    /// an error, the object may or may not have been written.
+    /// Writes a small object unless it exists. A store without conditional writes replaces it.
+    /// After an error, the object may or may not have been written.
     pub async fn create(&self, path: &str, content: Vec<u8>) -> Result<Created, Error> {
         let written = match self.put(path, &content, true).await {
             Err(error) if error.is_rejection() => self.put(path, &content, false).await,

@@ -14,10 +14,8 @@ pub(crate) async fn open(cloud: &Cloud) -> Bucket {
         path_style: true,
         ..S3::default()
     };
-    let credentials = Credentials {
-        access_key_id: "ops".to_owned(),
-        secret_access_key: "secret".to_owned(),
-    };
+    let credentials =
+        Credentials { access_key_id: "ops".to_owned(), secret_access_key: "secret".to_owned() };
     let bucket = Bucket::open(&settings, Some(&credentials)).await;
     bucket.expect("no request is sent yet")
 }
@@ -32,12 +30,8 @@ async fn upload(bucket: &Bucket, path: &str, parts: u8) -> Result<u64, Error> {
 
 #[tokio::test]
 async fn uploads_without_the_headers_that_a_store_rejects() {
-    const WRITES: [&str; 4] = [
-        "PutObject",
-        "CreateMultipartUpload",
-        "UploadPart",
-        "CompleteMultipartUpload",
-    ];
+    const WRITES: [&str; 4] =
+        ["PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload"];
     let checksums = Fault::Header("x-amz-checksum", 400, "InvalidArgument");
     let conditions = Fault::Header("if-none-match", 501, "NotImplemented");
     let in_parts = Fault::Header("x-amz-checksum", 501, "NotImplemented");
@@ -83,7 +77,8 @@ async fn a_verifying_upload_needs_what_a_large_one_needs() {
     assert!(error.hint().contains("kms:Decrypt"), "{}", error.hint());
 }
 
-/// Amazon S3 sends the status of a completion first, and the result once it has assembled the parts.
+/// Amazon S3 sends the status of a completion first, and the result once it has assembled the
+/// parts.
 #[tokio::test]
 async fn waits_while_the_store_assembles_the_parts() {
     let cloud = Cloud::start();
@@ -140,10 +135,7 @@ async fn refuses_a_listing_or_an_object_beyond_the_limit() {
     assert_eq!(listed.expect("at the limit").len(), 2);
     let refused = bucket.list_with_hidden_at_most("k8s/", 1).await;
     let refused = refused.expect_err("beyond the limit").to_string();
-    assert!(
-        refused.contains("more versions and delete markers than the limit of 1."),
-        "{refused}"
-    );
+    assert!(refused.contains("more versions and delete markers than the limit of 1."), "{refused}");
     let read = bucket.read("k8s/a", 100).await;
     assert_eq!(read.expect("at the limit").len(), 100);
     let refused = bucket.read("k8s/a", 99).await;
@@ -156,11 +148,7 @@ async fn refuses_a_listing_or_an_object_beyond_the_limit() {
 #[tokio::test]
 async fn repeats_an_upload_with_md5_if_its_completion_gets_412_without_an_object() {
     let cloud = Cloud::start();
-    cloud.fail_times(
-        "CompleteMultipartUpload",
-        Fault::Error(412, "PreconditionFailed"),
-        1,
-    );
+    cloud.fail_times("CompleteMultipartUpload", Fault::Error(412, "PreconditionFailed"), 1);
     let bucket = open(&cloud).await;
     let size = Bucket::with_md5_fallback(Some(&bucket), || upload(&bucket, "large", 3)).await;
     assert_eq!(size, Ok(300));

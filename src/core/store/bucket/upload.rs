@@ -26,8 +26,8 @@ const MAX_PARTS: u64 = 9000;
 /// The number of concurrent part uploads. Each part stays in memory until it is uploaded.
 const CONCURRENT_PARTS: usize = 3;
 
-/// The timeouts for assembling the parts of `size` bytes. Some stores copy them, for which this allows 20 MB/s. They do
-/// so either before they send the response's headers, or before its body.
+/// The timeouts for assembling the parts of `size` bytes. Some stores copy them, for which this
+/// allows 20 MB/s. They do so either before they send the response's headers, or before its body.
 fn join_timeouts(size: u64) -> Builder {
     let limit = Duration::from_mins(1) + Duration::from_secs(size / 20_000_000);
     let body = StalledStreamProtectionConfig::enabled().grace_period(limit);
@@ -38,9 +38,7 @@ fn join_timeouts(size: u64) -> Builder {
 
 /// Size of the parts for an object of about `size` bytes.
 pub(crate) fn part_size(size: u64) -> usize {
-    usize::try_from(size / MAX_PARTS)
-        .unwrap_or(usize::MAX)
-        .max(PART_SIZE)
+    usize::try_from(size / MAX_PARTS).unwrap_or(usize::MAX).max(PART_SIZE)
 }
 
 /// An upload in progress. The object is invisible until [`Upload::complete`], and never replaces
@@ -61,11 +59,8 @@ pub(crate) struct Upload {
 
 impl Upload {
     pub(super) fn new(bucket: Bucket, path: String) -> Self {
-        let checksum = if bucket.needs_md5.load(Ordering::Relaxed) {
-            Checksum::Md5
-        } else {
-            Checksum::Sha256
-        };
+        let checksum =
+            if bucket.needs_md5.load(Ordering::Relaxed) { Checksum::Md5 } else { Checksum::Sha256 };
         Self {
             bucket,
             path,
@@ -222,10 +217,7 @@ impl Upload {
     /// Uses a listing, because a writer of backups has no read permission.
     async fn stored_size(&self) -> Result<Option<u64>, Error> {
         let listed = self.bucket.list(&self.path).await?;
-        Ok(listed
-            .iter()
-            .find(|file| file.path.is_empty())
-            .map(|file| file.size))
+        Ok(listed.iter().find(|file| file.path.is_empty()).map(|file| file.size))
     }
 
     async fn check_size(&self) -> Result<(), Error> {
@@ -235,11 +227,7 @@ impl Upload {
         }
         let has = size.map_or_else(|| "none".to_owned(), |size| size.to_string());
         let why = format!("{} bytes were uploaded, but the store has {has}", self.size);
-        Err(Error::new(
-            Kind::Damaged,
-            self.bucket.doing("writing", &self.path),
-            why,
-        ))
+        Err(Error::new(Kind::Damaged, self.bucket.doing("writing", &self.path), why))
     }
 
     /// Aborts the upload. If the store is unreachable, the parts stay invisible until its lifecycle
@@ -251,11 +239,7 @@ impl Upload {
     async fn discard(&mut self) {
         self.sending.shutdown().await;
         if let Some(id) = self.id.take() {
-            let call = self
-                .bucket
-                .client
-                .abort_multipart_upload()
-                .bucket(&self.bucket.name);
+            let call = self.bucket.client.abort_multipart_upload().bucket(&self.bucket.name);
             if let Err(error) = Box::pin(call.key(&self.path).upload_id(id).send()).await {
                 let failed = self.failed(&error);
                 tracing::warn!(%failed, "could not abort a multipart upload");

@@ -1,4 +1,5 @@
-//! Rewrites a snapshot without its history and its free pages, as a compaction and a defragmentation would.
+//! Rewrites a snapshot without its history and its free pages, as a compaction and a
+//! defragmentation would.
 
 use std::{
     collections::HashSet,
@@ -28,8 +29,8 @@ struct Named {
     key: Vec<u8>,
 }
 
-/// Like [`replay`](super::replay()), and keeps only the data at `target`. The copy is written to `<path>.part`, and then renamed.
-/// `report` receives the revision after each delta. Blocks.
+/// Like [`replay`](super::replay()), and keeps only the data at `target`. The copy is written to
+/// `<path>.part`, and then renamed. `report` receives the revision after each delta. Blocks.
 pub fn recover(
     path: &Path,
     deltas: impl BufRead,
@@ -47,12 +48,8 @@ pub fn recover(
 
 fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
     let (source, original) = (Database::open(path)?, fs::metadata(path)?);
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .create_new(true)
-        .mode(original.mode())
-        .open(to)?;
+    let file =
+        File::options().read(true).write(true).create_new(true).mode(original.mode()).open(to)?;
     fchown(&file, Some(original.uid()), Some(original.gid()))?;
     let (mut copy, mut is_live) = (source.empty_copy(file)?, live_records(&source, revision)?);
     let (names, mut buckets) = (source.names(), Vec::new());
@@ -75,8 +72,8 @@ fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
     copy.commit(buckets)
 }
 
-/// For each record, newest first, whether it is the last change of a key that exists. Deletions at `revision` stay too, because
-/// etcdutl takes the revision from the last record.
+/// For each record, newest first, whether it is the last change of a key that exists. Deletions at
+/// `revision` stay too, because etcdutl takes the revision from the last record.
 fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
     let mut is_live = Vec::new();
     database.visit_backwards(KEYS, |key, _| {
@@ -90,10 +87,7 @@ fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
             // etcdutl reports a record that cannot be decoded.
             if let Ok(Named { key }) = Named::decode(record) {
                 let hash = u128::from_le_bytes(
-                    *digest(&SHA256, &key)
-                        .as_ref()
-                        .first_chunk()
-                        .expect("32 bytes"),
+                    *digest(&SHA256, &key).as_ref().first_chunk().expect("32 bytes"),
                 );
                 is_live[index] &= hash % passes != pass || seen.insert(hash);
             }

@@ -49,9 +49,7 @@ impl Key {
     pub fn new(bytes: &[u8]) -> Self {
         match str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
-            Err(_) => Self::Binary {
-                base64: BASE64_STANDARD.encode(bytes),
-            },
+            Err(_) => Self::Binary { base64: BASE64_STANDARD.encode(bytes) },
         }
     }
 

@@ -2,10 +2,7 @@
 
 mod bolt;
 mod compact;
-#[expect(
-    missing_docs,
-    reason = "fields are documented where the name is not enough"
-)]
+#[expect(missing_docs, reason = "fields are documented where the name is not enough")]
 pub mod line;
 pub mod mvcc;
 mod replay;

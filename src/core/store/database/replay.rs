@@ -1,7 +1,7 @@
 //! Applies deltas to a snapshot file.
 //!
-//! etcd stores each change under its revision, so a replay appends the records that the member itself
-//! wrote (`storeTxnWrite` in `kvstore_txn.go`). The same input always gives the same bytes.
+//! etcd stores each change under its revision, so a replay appends the records that the member
+//! itself wrote (`storeTxnWrite` in `kvstore_txn.go`). The same input always gives the same bytes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -82,8 +82,8 @@ pub struct Replayed {
     pub sha256: String,
 }
 
-/// Brings the snapshot at `path` to revision `target` with `deltas`, which are concatenated in order.
-/// After an error, the file has no valid checksum or is unchanged. Blocks.
+/// Brings the snapshot at `path` to revision `target` with `deltas`, which are concatenated in
+/// order. After an error, the file has no valid checksum or is unchanged. Blocks.
 pub fn replay(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
     replay_reporting(path, deltas, target, |_| {})
 }
@@ -98,13 +98,7 @@ pub(super) fn replay_reporting(
     let mut replay = Replay::open(path, target)?;
     let mut timeline = None;
     while let Some(line) = replay.read(&mut deltas)? {
-        let Line::Begin {
-            format,
-            timeline: own,
-            from,
-            to,
-        } = line
-        else {
+        let Line::Begin { format, timeline: own, from, to } = line else {
             return Err(ReplayError::Malformed(replay.revision));
         };
         if format > FORMAT {
@@ -170,8 +164,7 @@ impl Replay {
             return Ok(None);
         }
         let line = serde_json::from_slice(&line);
-        line.map(Some)
-            .map_err(|_| ReplayError::Malformed(self.revision))
+        line.map(Some).map_err(|_| ReplayError::Malformed(self.revision))
     }
 
     /// Applies the rest of one delta.
@@ -219,16 +212,13 @@ impl Replay {
         Ok(self.keys.push(&mut self.database, key, record)?)
     }
 
-    /// Records the lease of a changed key, which is 0 for a deletion. A key whose lease does not exist would never expire.
+    /// Records the lease of a changed key, which is 0 for a deletion. A key whose lease does not
+    /// exist would never expire.
     fn attach(&mut self, key: Vec<u8>, id: i64, ttl_s: Option<i64>) {
         let name = id.to_be_bytes().to_vec();
         if id != 0 && (ttl_s.is_some() || !self.leases.contains_key(&name)) {
             let ttl_s = ttl_s.unwrap_or(UNKNOWN_TTL_S);
-            if self
-                .leases
-                .insert(name, Lease { id, ttl_s }.encode_to_vec())
-                .is_none()
-            {
+            if self.leases.insert(name, Lease { id, ttl_s }.encode_to_vec()).is_none() {
                 self.granted.insert(id);
             }
         }
@@ -243,15 +233,14 @@ impl Replay {
         if self.revision < self.target {
             return Err(ReplayError::Missing(self.revision + 1));
         }
-        // A new leader spreads the expiries of its leases (`Promote` in `lessor.go`), so ended ones would delay the others.
+        // A new leader spreads the expiries of its leases (`Promote` in `lessor.go`), so ended ones
+        // would delay the others.
         let in_use = self.attached.into_values().collect();
         for id in self.granted.difference(&in_use) {
             self.leases.remove(id.to_be_bytes().as_slice());
         }
         let leases = Appender::of(&mut self.database, self.leases)?;
-        let (size, sha256) = self
-            .database
-            .commit([(KEYS, self.keys), (LEASES, leases)])?;
+        let (size, sha256) = self.database.commit([(KEYS, self.keys), (LEASES, leases)])?;
         Ok(Replayed { size, sha256 })
     }
 }
@@ -261,22 +250,9 @@ fn change(line: Line) -> Option<(i64, KeyValue)> {
     match line {
         Line::Delete { revision, key } => {
             let key = key.into_bytes()?;
-            Some((
-                revision,
-                KeyValue {
-                    key,
-                    ..KeyValue::default()
-                },
-            ))
+            Some((revision, KeyValue { key, ..KeyValue::default() }))
         }
-        Line::Put {
-            revision,
-            key,
-            created,
-            version,
-            lease,
-            value,
-        } => {
+        Line::Put { revision, key, created, version, lease, value } => {
             let pair = KeyValue {
                 key: key.into_bytes()?,
                 create_revision: created,

@@ -16,18 +16,13 @@ impl Database {
             let content = self.read(name.as_bytes())?.into_iter();
             buckets.insert(
                 name.to_owned(),
-                content
-                    .map(|(key, value)| (hex::encode(key), hex::encode(value)))
-                    .collect(),
+                content.map(|(key, value)| (hex::encode(key), hex::encode(value))).collect(),
             );
         }
-        let revision = settings
-            .get(b"authRevision".as_slice())
-            .and_then(|bytes| bytes.first_chunk());
+        let revision =
+            settings.get(b"authRevision".as_slice()).and_then(|bytes| bytes.first_chunk());
         Ok(Rules {
-            is_enabled: settings
-                .get(b"authEnabled".as_slice())
-                .is_some_and(|flag| *flag == [1]),
+            is_enabled: settings.get(b"authEnabled".as_slice()).is_some_and(|flag| *flag == [1]),
             revision: revision.map_or(0, |bytes| u64::from_be_bytes(*bytes)),
             buckets,
             is_saved: false,
@@ -41,14 +36,9 @@ impl Database {
         }
         let mut changed = Vec::new();
         for name in BUCKETS {
-            let content = rules
-                .buckets
-                .get(name)
-                .ok_or(io::ErrorKind::InvalidData)?
-                .iter();
-            let content: Result<_, hex::FromHexError> = content
-                .map(|(key, value)| Ok((hex::decode(key)?, hex::decode(value)?)))
-                .collect();
+            let content = rules.buckets.get(name).ok_or(io::ErrorKind::InvalidData)?.iter();
+            let content: Result<_, hex::FromHexError> =
+                content.map(|(key, value)| Ok((hex::decode(key)?, hex::decode(value)?))).collect();
             changed.push((
                 name.as_bytes(),
                 Appender::of(&mut self, content.map_err(io::Error::other)?)?,

@@ -1,4 +1,5 @@
-//! Downloads one backup without credentials or an identity: from a presigned URL, with its file key.
+//! Downloads one backup without credentials or an identity: from a presigned URL, with its file
+//! key.
 
 use std::time::Duration;
 
@@ -64,11 +65,7 @@ impl Download {
             let opened = Opened::with_file_key(pieces, &key);
             let opened = opened.map_err(|error| unavailable(error.to_string()))?;
             copy_in_pieces(opened, sink).map_err(|error| {
-                let kind = if has_length {
-                    Kind::Damaged
-                } else {
-                    Kind::Unreachable
-                };
+                let kind = if has_length { Kind::Damaged } else { Kind::Unreachable };
                 Error::new(kind, "decrypting the backup", error.to_string())
             })
         });

@@ -31,8 +31,8 @@ pub struct KmsDecryptKey {
 /// The description of a `kms_credentials` block. `default` is what an empty block selects.
 pub fn describe_kms_credentials(default: &str) -> String {
     format!(
-        "Credentials for KMS, if they differ from the bucket's, as for a bucket outside AWS. \
-         An empty block selects {default}."
+        "Credentials for KMS, if they differ from the bucket's, as for a bucket outside AWS. An \
+         empty block selects {default}."
     )
 }
 
@@ -50,8 +50,8 @@ impl AccessKey {
         })
     }
 
-    /// Rejects an incomplete key, because the SDK would silently fall back to other credentials. Call it only on
-    /// configurations: plans and states contain no secrets.
+    /// Rejects an incomplete key, because the SDK would silently fall back to other credentials.
+    /// Call it only on configurations: plans and states contain no secrets.
     pub fn check(&self) -> Problems {
         let mut problems = Problems::new();
         let (given, other) = match (&self.access_key_id, &self.secret_access_key) {
@@ -72,12 +72,7 @@ mod tests {
     #[test]
     fn rejects_an_incomplete_access_key() {
         let refused = |access_key_id, secret_access_key| {
-            AccessKey {
-                access_key_id,
-                secret_access_key,
-            }
-            .check()
-            .has_errors()
+            AccessKey { access_key_id, secret_access_key }.check().has_errors()
         };
         let given = || Attr::from("x");
         assert!(refused(given(), Attr::Null) && refused(Attr::Null, given()));

@@ -5,9 +5,10 @@ use model::{Attr, List, Model, Problems};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Keys {
-    /// The [age](https://age-encryption.org) public keys to encrypt backups to, as printed by `age-keygen`. Keep the
-    /// private keys off the hosts, so that a host can write backups but cannot read them. Backups need exactly one kind
-    /// of encryption: `recipients`, `kms_key_id` or, where it is available, `passphrase`.
+    /// The [age](https://age-encryption.org) public keys to encrypt backups to, as printed by
+    /// `age-keygen`. Keep the private keys off the hosts, so that a host can write backups but
+    /// cannot read them. Backups need exactly one kind of encryption: `recipients`, `kms_key_id`
+    /// or, where it is available, `passphrase`.
     #[tf(optional)]
     pub recipients: List<String>,
     #[tf(optional, description = describe_kms_key("The caller needs"))]
@@ -15,18 +16,19 @@ pub struct Keys {
     /// Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.
     #[tf(optional)]
     pub kms_endpoint: Attr<String>,
-    /// AWS region of a KMS key that is not identified by its ARN. Default: the region of the bucket.
+    /// AWS region of a KMS key that is not identified by its ARN. Default: the region of the
+    /// bucket.
     #[tf(optional)]
     pub kms_region: Attr<String>,
-    /// Compression to apply before encryption: `zstd` or `none`. `zstd` is recommended. A restore detects the
-    /// compression by itself. Default: `none`.
+    /// Compression to apply before encryption: `zstd` or `none`. `zstd` is recommended. A restore
+    /// detects the compression by itself. Default: `none`.
     #[tf(optional)]
     pub compression: Attr<String>,
 }
 
-/// Encrypts backups with a passphrase instead of `recipients` or `kms_key_id`. The passphrase protects a generated
-/// key that is stored in each backup's `.json` manifest, so keep the manifest with the backup. No host receives the
-/// passphrase, except one that runs restore tests.
+/// Encrypts backups with a passphrase instead of `recipients` or `kms_key_id`. The passphrase
+/// protects a generated key that is stored in each backup's `.json` manifest, so keep the manifest
+/// with the backup. No host receives the passphrase, except one that runs restore tests.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Passphrase {
     /// The passphrase, at least 16 characters long. It is needed whenever this resource changes.
@@ -37,8 +39,8 @@ pub struct Passphrase {
 /// `needs` starts the sentence that says who needs `kms:Encrypt`.
 pub(super) fn describe_kms_key(needs: &str) -> String {
     format!(
-        "ID, ARN or alias of the AWS KMS key that encrypts each backup's data key. \
-         {needs} `kms:Encrypt`, and a restore needs `kms:Decrypt`."
+        "ID, ARN or alias of the AWS KMS key that encrypts each backup's data key. {needs} \
+         `kms:Encrypt`, and a restore needs `kms:Decrypt`."
     )
 }
 

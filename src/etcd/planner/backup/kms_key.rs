@@ -14,12 +14,11 @@ const ROTATION_PERIOD_DAYS: std::ops::RangeInclusive<i64> = 90..=2560;
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 #[tf(description = format!(
-    "Manages an AWS KMS key for encrypting backups. Its key policy lets the hosts \
-     encrypt backups without being able to decrypt them.\n\nCredentials come from \
-     {AWS_CREDENTIALS}. KMS and IAM are eventually consistent, so the provider waits \
-     up to 2 minutes for a new key or principal to become visible. For an \
-     endpoint with a private CA, set `AWS_CA_BUNDLE`.\n\n!> **Warning:** Once the key is deleted, no backup \
-     that was encrypted with it can be restored."
+    "Manages an AWS KMS key for encrypting backups. Its key policy lets the hosts encrypt backups \
+     without being able to decrypt them.\n\nCredentials come from {AWS_CREDENTIALS}. KMS and IAM \
+     are eventually consistent, so the provider waits up to 2 minutes for a new key or principal \
+     to become visible. For an endpoint with a private CA, set `AWS_CA_BUNDLE`.\n\n\
+     !> **Warning:** Once the key is deleted, no backup that was encrypted with it can be restored."
 ))]
 pub struct BackupKeyConfig {
     /// Alias of the key, without the `alias/` prefix. Cannot be changed.
@@ -27,25 +26,27 @@ pub struct BackupKeyConfig {
     /// ARNs of the IAM principals that may encrypt backups, such as the hosts' instance role.
     #[tf(optional)]
     pub encrypters: List<String>,
-    /// ARNs of the IAM principals that may decrypt backups to restore them. The key policy grants decryption to no
-    /// other principal, including account administrators. An administrator can change the policy, which the next plan
-    /// reports as drift if the change is still in place.
+    /// ARNs of the IAM principals that may decrypt backups to restore them. The key policy grants
+    /// decryption to no other principal, including account administrators. An administrator can
+    /// change the policy, which the next plan reports as drift if the change is still in place.
     pub decrypters: List<String>,
     /// Tags of the key. Tags that were never set here are left alone.
     #[tf(optional)]
     pub tags: Map<String>,
-    /// Period of automatic key rotation in days, from 90 to 2560. Existing backups remain readable after a rotation.
-    /// Default: `365`.
+    /// Period of automatic key rotation in days, from 90 to 2560. Existing backups remain readable
+    /// after a rotation. Default: `365`.
     #[tf(optional)]
     pub rotation_days: Attr<Number>,
-    /// Waiting period in days, from 7 to 30, during which the deletion of a destroyed key can be canceled. Default:
-    /// `30`.
+    /// Waiting period in days, from 7 to 30, during which the deletion of a destroyed key can be
+    /// canceled. Default: `30`.
     #[tf(optional)]
     pub deletion_days: Attr<Number>,
-    /// Whether to refuse to destroy the key. To destroy it, set this to `false` and apply first. Default: `true`.
+    /// Whether to refuse to destroy the key. To destroy it, set this to `false` and apply first.
+    /// Default: `true`.
     #[tf(optional)]
     pub deletion_protection: Attr<bool>,
-    /// AWS region of the key. Cannot be changed. Default: `AWS_REGION`, or the region of the AWS profile.
+    /// AWS region of the key. Cannot be changed. Default: `AWS_REGION`, or the region of the AWS
+    /// profile.
     #[tf(optional)]
     pub region: Attr<String>,
     /// Custom endpoint URL for the KMS API. Default: the AWS endpoint of the region.
@@ -54,8 +55,8 @@ pub struct BackupKeyConfig {
     /// ARN of the key, for the `kms_key_id` argument of backups and snapshots.
     #[tf(computed)]
     pub arn: Attr<String>,
-    /// Changes made to the key outside the provider, one sentence each. It is always planned as empty, so any drift
-    /// appears in the plan and the apply repairs it.
+    /// Changes made to the key outside the provider, one sentence each. It is always planned as
+    /// empty, so any drift appears in the plan and the apply repairs it.
     #[tf(computed)]
     pub drift: List<String>,
 }
@@ -81,23 +82,19 @@ impl BackupKeyConfig {
         let is_reserved = key.alias.starts_with("aws/") || key.alias.starts_with("alias/");
         let alias = &key.alias;
         if alias.is_empty() || alias.len() > 250 || !alias.bytes().all(plain) || is_reserved {
-            let detail = "Use 1 to 250 letters, digits, hyphens, underscores and slashes, without the \
-             \"alias/\" prefix.";
+            let detail = "Use 1 to 250 letters, digits, hyphens, underscores and slashes, without \
+                          the \"alias/\" prefix.";
             problems.error(Self::ALIAS, "Invalid alias", detail);
         }
         if key.decrypters.is_empty() {
-            let detail = "List the principals that run restores, such as your CI role. The key policy lets no \
-             other principal decrypt, not even an account administrator.";
-            problems.error(
-                Self::DECRYPTERS,
-                "No principal could decrypt the backups",
-                detail,
-            );
+            let detail = "List the principals that run restores, such as your CI role. The key \
+                          policy lets no other principal decrypt, not even an account \
+                          administrator.";
+            problems.error(Self::DECRYPTERS, "No principal could decrypt the backups", detail);
         }
-        for (attribute, arns) in [
-            (Self::ENCRYPTERS, &key.encrypters),
-            (Self::DECRYPTERS, &key.decrypters),
-        ] {
+        for (attribute, arns) in
+            [(Self::ENCRYPTERS, &key.encrypters), (Self::DECRYPTERS, &key.decrypters)]
+        {
             for arn in arns.iter().filter(|arn| !arn.starts_with("arn:")) {
                 let detail = format!(
                     "\"{arn}\" is not the ARN of a role or user, such as \
@@ -107,16 +104,8 @@ impl BackupKeyConfig {
             }
         }
         let limits = [
-            (
-                Self::ROTATION_DAYS,
-                &self.rotation_days,
-                ROTATION_PERIOD_DAYS,
-            ),
-            (
-                Self::DELETION_DAYS,
-                &self.deletion_days,
-                DELETION_WINDOW_DAYS,
-            ),
+            (Self::ROTATION_DAYS, &self.rotation_days, ROTATION_PERIOD_DAYS),
+            (Self::DELETION_DAYS, &self.deletion_days, DELETION_WINDOW_DAYS),
         ];
         for (attribute, days, allowed) in limits {
             let is_allowed =
@@ -136,18 +125,14 @@ impl BackupKeyConfig {
 /// The limits are those of `TagResource` in the KMS API reference.
 fn check_tags(key: &BackupKey, problems: &mut Problems) {
     if key.tags.len() > 50 {
-        problems.error(
-            BackupKeyConfig::TAGS,
-            "Too many tags",
-            "A KMS key can have 50 tags.",
-        );
+        problems.error(BackupKeyConfig::TAGS, "Too many tags", "A KMS key can have 50 tags.");
     }
     for (name, value) in &key.tags {
         let fits = (1..=128).contains(&name.chars().count()) && value.chars().count() <= 256;
         if !fits || name.to_lowercase().starts_with("aws:") {
             let detail = format!(
                 "The tag \"{name}\" needs a key of 1 to 128 characters that does not start with \
-                     \"aws:\", and a value of at most 256 characters."
+                 \"aws:\", and a value of at most 256 characters."
             );
             problems.error(BackupKeyConfig::TAGS, "Invalid tag", detail);
         }
@@ -163,9 +148,7 @@ mod tests {
         let summaries_after = |change: fn(&mut BackupKeyConfig)| {
             let mut key = BackupKeyConfig {
                 alias: "etcd-backup".into(),
-                encrypters: ["arn:aws:iam::111122223333:role/hosts"]
-                    .into_iter()
-                    .collect(),
+                encrypters: ["arn:aws:iam::111122223333:role/hosts"].into_iter().collect(),
                 decrypters: ["arn:aws:iam::111122223333:role/ci"].into_iter().collect(),
                 ..BackupKeyConfig::default()
             };
@@ -196,9 +179,6 @@ mod tests {
             ),
             "Invalid number of days"
         );
-        assert_eq!(
-            summaries_after(|key| key.alias = "alias/a".into()),
-            "Invalid alias"
-        );
+        assert_eq!(summaries_after(|key| key.alias = "alias/a".into()), "Invalid alias");
     }
 }

@@ -15,28 +15,30 @@ const KMS_ENDPOINT: &str =
 /// The block that holds a restore, in every resource.
 pub const RESTORE: AttributeName = AttributeName::new("restore");
 
-/// Restores the cluster's data from a backup, when the cluster is created or when `trigger` changes. See [Backup
-/// and restore](../guides/backup-and-restore.md).
+/// Restores the cluster's data from a backup, when the cluster is created or when `trigger`
+/// changes. See [Backup and restore](../guides/backup-and-restore.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RestoreConfig {
     /// The backup to restore. One of:
     /// - `latest`: the cluster's latest backup in the `s3` bucket, with any deltas that follow it.
-    /// - The path of a backup in the bucket, such as `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. Append
-    ///   `@latest` or `@<revision>` to replay its deltas. The `.kms`, `.enc` and unencrypted backups of etcd-ansible
-    ///   are also supported.
-    /// - The path of a snapshot on the machine that runs OpenTofu or Terraform, such as `./snapshot.db`.
-    /// - `member:<key>`, to recover from a permanent loss of quorum: the member of that node forms a new cluster from
-    ///   its own data (`force-new-cluster`), and the other members rejoin it.
+    /// - The path of a backup in the bucket, such as
+    ///   `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. Append `@latest` or
+    ///   `@<revision>` to replay its deltas. The `.kms`, `.enc` and unencrypted backups of
+    ///   etcd-ansible are also supported.
+    /// - The path of a snapshot on the machine that runs OpenTofu or Terraform, such as
+    ///   `./snapshot.db`.
+    /// - `member:<key>`, to recover from a permanent loss of quorum: the member of that node forms
+    ///   a new cluster from its own data (`force-new-cluster`), and the other members rejoin it.
     pub from: Attr<String>,
-    /// Arbitrary string. Changing it triggers a restore, which stops all members and replaces the cluster's data. All
-    /// writes since the backup are lost. If it is unset, the backup is restored only when the cluster is created, or
-    /// has lost all hosts.
+    /// Arbitrary string. Changing it triggers a restore, which stops all members and replaces the
+    /// cluster's data. All writes since the backup are lost. If it is unset, the backup is restored
+    /// only when the cluster is created, or has lost all hosts.
     #[tf(optional)]
     pub trigger: Attr<String>,
-    /// Keys of nodes whose hosts are permanently lost. The restore skips these nodes and requires all others to be
-    /// reachable, because a member that kept running could serve the old data. A listed host that comes back rejoins
-    /// the cluster. If all nodes are listed and have new hosts, the cluster is [restored
-    /// there](../guides/when-hosts-die.md#all-hosts-are-lost).
+    /// Keys of nodes whose hosts are permanently lost. The restore skips these nodes and requires
+    /// all others to be reachable, because a member that kept running could serve the old data. A
+    /// listed host that comes back rejoins the cluster. If all nodes are listed and have new hosts,
+    /// the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).
     #[tf(optional)]
     pub gone_nodes: List<String>,
     /// Name of the cluster that was backed up. Default: the `name` of this cluster.
@@ -44,19 +46,20 @@ pub struct RestoreConfig {
     pub cluster: Attr<String>,
     #[tf(flatten)]
     pub source: RestoreSource,
-    /// Whether to always send the backup to the hosts over SSH. Otherwise each host first tries to [download
-    /// it](../guides/backup-storage.md#how-a-restore-reaches-the-hosts) from the bucket. Default: `false`.
+    /// Whether to always send the backup to the hosts over SSH. Otherwise each host first tries to
+    /// [download it](../guides/backup-storage.md#how-a-restore-reaches-the-hosts) from the bucket.
+    /// Default: `false`.
     #[tf(optional)]
     pub stream_through_controller: Attr<bool>,
     #[tf(optional, description = KMS_ENDPOINT)]
     pub kms_endpoint: Attr<String>,
-    /// AWS region of the KMS key of an etcd-ansible backup. Other backups record their key's region. Default: the
-    /// region of the bucket, or else that of the AWS profile.
+    /// AWS region of the KMS key of an etcd-ansible backup. Other backups record their key's
+    /// region. Default: the region of the bucket, or else that of the AWS profile.
     #[tf(optional)]
     pub kms_region: Attr<String>,
     /// Restores the last recovery point at or before this time, in RFC 3339 format, such as
-    /// `2026-12-21T14:03:00+01:00`. Requires a backup schedule with `point_in_time_recovery`. See [Point-in-time
-    /// recovery](../guides/point-in-time-recovery.md).
+    /// `2026-12-21T14:03:00+01:00`. Requires a backup schedule with `point_in_time_recovery`. See
+    /// [Point-in-time recovery](../guides/point-in-time-recovery.md).
     #[tf(optional)]
     pub to_time: Attr<String>,
     /// Restores the data as it was at exactly this etcd revision. Requires a backup schedule with
@@ -65,12 +68,12 @@ pub struct RestoreConfig {
     pub to_revision: Attr<Number>,
 }
 
-/// Restores the CA's keys from a backup whenever no reachable node has them, as in a creation. They pass through
-/// the controller's memory. See [Disaster recovery](../guides/when-hosts-die.md).
+/// Restores the CA's keys from a backup whenever no reachable node has them, as in a creation. They
+/// pass through the controller's memory. See [Disaster recovery](../guides/when-hosts-die.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct CaRestore {
-    /// The backup to restore: `latest` or a path in the `s3` bucket, or a file on the machine that runs OpenTofu or
-    /// Terraform.
+    /// The backup to restore: `latest` or a path in the `s3` bucket, or a file on the machine that
+    /// runs OpenTofu or Terraform.
     pub from: Attr<String>,
     #[tf(flatten)]
     pub source: RestoreSource,
@@ -81,12 +84,12 @@ pub struct CaRestore {
 /// The bucket and the secrets with which a backup is read.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RestoreSource {
-    /// The age private key that decrypts the backup, as written by `age-keygen`. Not needed for backups that were
-    /// encrypted with a KMS key or a passphrase.
+    /// The age private key that decrypts the backup, as written by `age-keygen`. Not needed for
+    /// backups that were encrypted with a KMS key or a passphrase.
     #[tf(optional, write_only)]
     pub identity: Attr<String>,
-    /// The passphrase of a backup that was encrypted with one. For a `.enc` backup of etcd-ansible, this is its
-    /// `step_ca_backup_password`.
+    /// The passphrase of a backup that was encrypted with one. For a `.enc` backup of etcd-ansible,
+    /// this is its `step_ca_backup_password`.
     #[tf(optional, write_only)]
     pub passphrase: Attr<String>,
     #[tf(block)]
@@ -97,12 +100,7 @@ pub struct RestoreSource {
 
 impl From<CaRestore> for RestoreConfig {
     fn from(ca: CaRestore) -> Self {
-        Self {
-            from: ca.from,
-            source: ca.source,
-            kms_endpoint: ca.kms_endpoint,
-            ..Self::default()
-        }
+        Self { from: ca.from, source: ca.source, kms_endpoint: ca.kms_endpoint, ..Self::default() }
     }
 }
 
@@ -118,10 +116,7 @@ impl RestoreSource {
     /// See [`AccessKey::check`](super::AccessKey::check).
     pub fn check_access_keys(&self) -> Problems {
         let mut problems = Problems::new();
-        problems.extend_in(
-            Self::KMS_CREDENTIALS,
-            self.kms_credentials.or_default().key.check(),
-        );
+        problems.extend_in(Self::KMS_CREDENTIALS, self.kms_credentials.or_default().key.check());
         problems.extend_in(Self::S3, self.s3.or_default().key.check());
         problems
     }

@@ -17,13 +17,15 @@ pub struct S3Place {
     /// Prefix for all object keys in the bucket. Default: none.
     #[tf(optional)]
     pub prefix: Attr<String>,
-    /// Region of the bucket. Required unless `endpoint` is set, in which case the default is `us-east-1`.
+    /// Region of the bucket. Required unless `endpoint` is set, in which case the default is
+    /// `us-east-1`.
     #[tf(optional)]
     pub region: Attr<String>,
     /// URL of an S3-compatible service, such as `https://minio.example:9000`. Default: Amazon S3.
     #[tf(optional)]
     pub endpoint: Attr<String>,
-    /// Whether to use path-style URLs instead of virtual-hosted-style URLs. Default: `true` if `endpoint` is set.
+    /// Whether to use path-style URLs instead of virtual-hosted-style URLs. Default: `true` if
+    /// `endpoint` is set.
     #[tf(optional)]
     pub path_style: Attr<bool>,
     /// PEM-encoded CA certificates to trust in addition to the system's, such as `file("ca.pem")`.
@@ -34,13 +36,13 @@ pub struct S3Place {
 /// The attributes that only uploads need.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct ServerSideEncryption {
-    /// The server-side encryption to request with each upload, for a bucket whose policy requires the header: `AES256`,
-    /// `aws:kms` or `aws:kms:dsse`. Backups are encrypted before the upload in any case. Default: the bucket's own
-    /// setting.
+    /// The server-side encryption to request with each upload, for a bucket whose policy requires
+    /// the header: `AES256`, `aws:kms` or `aws:kms:dsse`. Backups are encrypted before the upload
+    /// in any case. Default: the bucket's own setting.
     #[tf(optional)]
     pub server_side_encryption: Attr<String>,
-    /// The KMS key for `server_side_encryption`. Uploads need `kms:GenerateDataKey` and `kms:Decrypt` on it, so it
-    /// cannot be an `etcd_backup_key`. Default: the service's own key.
+    /// The KMS key for `server_side_encryption`. Uploads need `kms:GenerateDataKey` and
+    /// `kms:Decrypt` on it, so it cannot be an `etcd_backup_key`. Default: the service's own key.
     #[tf(optional)]
     pub sse_kms_key_id: Attr<String>,
 }
@@ -117,8 +119,8 @@ impl S3Place {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
         if !prefix.bytes().all(plain) || prefix.contains("//") {
             let detail = format!(
-                "\"{prefix}\" is not a valid prefix. Use a path of letters, digits, dots, \
-                 hyphens and underscores."
+                "\"{prefix}\" is not a valid prefix. Use a path of letters, digits, dots, hyphens \
+                 and underscores."
             );
             problems.error(Self::PREFIX, "Invalid prefix", detail);
         }
@@ -131,20 +133,10 @@ impl S3Place {
         }
         S3 {
             bucket,
-            prefix: if prefix.is_empty() {
-                String::new()
-            } else {
-                format!("{prefix}/")
-            },
-            region: self
-                .region
-                .cloned()
-                .unwrap_or_else(|| S3::DEFAULT_REGION.to_owned()),
+            prefix: if prefix.is_empty() { String::new() } else { format!("{prefix}/") },
+            region: self.region.cloned().unwrap_or_else(|| S3::DEFAULT_REGION.to_owned()),
             endpoint: self.endpoint.cloned(),
-            path_style: self
-                .path_style
-                .cloned()
-                .unwrap_or_else(|| self.endpoint.known().is_some()),
+            path_style: self.path_style.cloned().unwrap_or_else(|| self.endpoint.known().is_some()),
             ca_pem: self.ca_certificate.cloned(),
             ..S3::default()
         }
@@ -153,10 +145,7 @@ impl S3Place {
 
 impl ServerSideEncryption {
     fn check(&self, problems: &mut Problems) {
-        match (
-            self.server_side_encryption.as_deref(),
-            self.sse_kms_key_id.known(),
-        ) {
+        match (self.server_side_encryption.as_deref(), self.sse_kms_key_id.known()) {
             (None | Some("AES256"), None) => {}
             (Some("aws:kms" | "aws:kms:dsse"), key_id) => {
                 let is_valid =
@@ -185,9 +174,7 @@ impl ServerSideEncryption {
 }
 
 pub(super) fn check_url(place: AttributeName, url: &str, problems: &mut Problems) {
-    let rest = url
-        .strip_prefix("https://")
-        .or_else(|| url.strip_prefix("http://"));
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     if rest.is_none_or(|rest| rest.is_empty() || rest.contains(char::is_whitespace)) {
         let detail =
             format!("\"{url}\" is not a valid URL. Use the form https://minio.example:9000.");

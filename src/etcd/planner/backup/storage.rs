@@ -25,9 +25,9 @@ pub struct Storage {
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct LocalDirectory {
-    /// Directory on the machine that runs OpenTofu or Terraform in which to store the snapshot, in addition to `s3` or
-    /// instead of it. A relative path is resolved against the working directory. Under Terragrunt that directory is a
-    /// disposable cache, so use an absolute path.
+    /// Directory on the machine that runs OpenTofu or Terraform in which to store the snapshot, in
+    /// addition to `s3` or instead of it. A relative path is resolved against the working
+    /// directory. Under Terragrunt that directory is a disposable cache, so use an absolute path.
     #[tf(optional)]
     pub directory: Attr<String>,
 }
@@ -54,17 +54,11 @@ impl FinalSnapshot {
         let s3 = match self.s3.clone() {
             Attr::Null => Attr::Null,
             Attr::Unknown(refinement) => Attr::Unknown(refinement),
-            Attr::Known(S3KeylessUpload { place, sse }) => Attr::Known(S3Upload {
-                place,
-                key: AccessKey::default(),
-                sse,
-            }),
+            Attr::Known(S3KeylessUpload { place, sse }) => {
+                Attr::Known(S3Upload { place, key: AccessKey::default(), sse })
+            }
         };
-        Storage {
-            keys: self.keys.clone(),
-            s3,
-            ..Storage::default()
-        }
+        Storage { keys: self.keys.clone(), s3, ..Storage::default() }
     }
 }
 
@@ -85,8 +79,8 @@ impl Storage {
         for nested in &mut block.blocks {
             if nested.name == Self::S3.as_str() {
                 let rights = "ID of the access key that uploads backups. It needs `s3:PutObject`, \
-                    `s3:AbortMultipartUpload` and `s3:ListBucket`, and no permission to read or delete. \
-                    Default: the instance role of each host.";
+                              `s3:AbortMultipartUpload` and `s3:ListBucket`, and no permission to \
+                              read or delete. Default: the instance role of each host.";
                 nested.block = S3Upload::block().describe(AccessKey::ACCESS_KEY_ID, rights);
             } else if nested.name == Self::KMS_CREDENTIALS.as_str() {
                 nested.block.description =
@@ -114,10 +108,7 @@ impl Storage {
     /// See [`AccessKey::check`].
     pub fn check_access_keys(&self) -> Problems {
         let mut problems = Problems::new();
-        problems.extend_in(
-            Self::KMS_CREDENTIALS,
-            self.kms_credentials.or_default().key.check(),
-        );
+        problems.extend_in(Self::KMS_CREDENTIALS, self.kms_credentials.or_default().key.check());
         problems.extend_in(Self::S3, self.s3.or_default().key.check());
         problems
     }
@@ -147,23 +138,14 @@ impl Storage {
                  lost with their host.",
             );
         }
-        Some(Destination {
-            s3,
-            directory,
-            encryption: encryption?,
-            compression,
-        })
+        Some(Destination { s3, directory, encryption: encryption?, compression })
     }
 
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
     /// errors to `problems`.
     pub fn encryption(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
         let (keys, recipients) = (&self.keys, self.keys.recipients.to_vec());
-        match (
-            keys.kms_key_id.known(),
-            recipients.is_empty(),
-            !self.passphrase.is_null(),
-        ) {
+        match (keys.kms_key_id.known(), recipients.is_empty(), !self.passphrase.is_null()) {
             (None, true, true) => Some(Encryption::Passphrase(None)),
             (None, false, false) => Some(Encryption::Recipients(recipients)),
             (Some(key_id), true, false) => {
@@ -175,7 +157,8 @@ impl Storage {
                 match keys.kms_region.known() {
                     Some(region) if key_id.starts_with("arn:") && *region != kms.region => {
                         let detail = format!(
-                            "kms_region is \"{region}\", but the key's ARN names \"{}\". Remove kms_region.",
+                            "kms_region is \"{region}\", but the key's ARN names \"{}\". Remove \
+                             kms_region.",
                             kms.region
                         );
                         problems.error(Keys::KMS_REGION, "Conflicting KMS regions", detail);
@@ -195,8 +178,8 @@ impl Storage {
                     Keys::RECIPIENTS,
                     summary,
                     "Set exactly one of `recipients`, `kms_key_id` and, in a schedule or snapshot \
-                     resource, `passphrase`. Generate a recipient with \
-                     `age-keygen`, and keep its private key off the hosts.",
+                     resource, `passphrase`. Generate a recipient with `age-keygen`, and keep its \
+                     private key off the hosts.",
                 );
                 None
             }

@@ -57,7 +57,8 @@ pub struct MemberHandle {
     pub data_directory: Attr<String>,
     /// Path of the member's etcd configuration file.
     pub configuration_file: Attr<String>,
-    /// Paths of the client certificate on the member's host. It has the same attributes as the top-level `client_certificate`.
+    /// Paths of the client certificate on the member's host. It has the same attributes as the
+    /// top-level `client_certificate`.
     pub client_certificate: Attr<CertificateFiles>,
 }
 

@@ -17,20 +17,21 @@ pub struct Common {
     pub id: Attr<String>,
     pub nodes: Nodes,
     pub name: Attr<String>,
-    /// Whether to refuse to destroy or replace the {noun}. To destroy it, set this to `false` and apply first. Default: `true`.
+    /// Whether to refuse to destroy or replace the {noun}. To destroy it, set this to `false` and
+    /// apply first. Default: `true`.
     #[tf(optional, may_be_unknown)]
     pub deletion_protection: Attr<bool>,
     #[tf(optional, may_be_unknown)]
     pub delete_data: Attr<bool>,
-    /// Whether to skip unreachable hosts when removing the {noun} from them, instead of failing. Its files and units stay on
-    /// a skipped host. Default: `false`.
+    /// Whether to skip unreachable hosts when removing the {noun} from them, instead of failing.
+    /// Its files and units stay on a skipped host. Default: `false`.
     #[tf(optional, may_be_unknown)]
     pub forget_unreachable: Attr<bool>,
     #[tf(flatten)]
     pub reports: Reports,
-    /// Increases with each completed apply that reaches the hosts, which record it too. A [state that is behind
-    /// them](../guides/many-clusters.md#when-a-state-is-out-of-date) cannot change or destroy the resource. After an import, it
-    /// is null until the next such apply.
+    /// Increases with each completed apply that reaches the hosts, which record it too. A [state
+    /// that is behind them](../guides/many-clusters.md#when-a-state-is-out-of-date) cannot change
+    /// or destroy the resource. After an import, it is null until the next such apply.
     #[tf(computed)]
     pub generation: Attr<i64>,
     #[tf(computed, description = HOST_KEYS)]
@@ -65,24 +66,21 @@ impl Common {
         block
             .describe(Self::NAME, texts.name)
             .describe(Self::NODES, texts.nodes)
-            .describe(
-                Self::DELETE_DATA,
-                format!("{} Default: `false`.", texts.delete_data),
-            )
+            .describe(Self::DELETE_DATA, format!("{} Default: `false`.", texts.delete_data))
     }
 
-    /// Copies the attributes that affect only later runs, not the hosts. They are stored even if an update fails, because
-    /// they are needed to delete a resource whose hosts are permanently lost.
+    /// Copies the attributes that affect only later runs, not the hosts. They are stored even if an
+    /// update fails, because they are needed to delete a resource whose hosts are permanently lost.
     pub fn copy_settings(&mut self, from: &Self) {
-        self.deletion_protection
-            .clone_from(&from.deletion_protection);
+        self.deletion_protection.clone_from(&from.deletion_protection);
         self.delete_data.clone_from(&from.delete_data);
         self.forget_unreachable.clone_from(&from.forget_unreachable);
         self.timeouts.clone_from(&from.timeouts);
     }
 }
 
-/// The arguments without blocks and secrets, as JSON. They are stored on the hosts so that an import can recover them.
+/// The arguments without blocks and secrets, as JSON. They are stored on the hosts so that an
+/// import can recover them.
 #[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
 pub fn record<M: Model>(model: &M) -> String {
     let (values, attributes) = (model.to_value(), M::block().attributes.into_iter());

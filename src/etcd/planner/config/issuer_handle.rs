@@ -9,7 +9,8 @@ pub struct IssuerHandle {
     pub name: Attr<String>,
     /// URLs of step-ca on all nodes.
     pub urls: List<String>,
-    /// SHA-256 fingerprint of the root certificate. For a new CA, it is the only attribute that is unknown until apply.
+    /// SHA-256 fingerprint of the root certificate. For a new CA, it is the only attribute that is
+    /// unknown until apply.
     pub root_fingerprint: Attr<String>,
     /// Name of the step-ca provisioner.
     pub provisioner: Attr<String>,
@@ -42,8 +43,8 @@ impl IssuerHandle {
     /// The attribute that holds it, in every resource.
     pub const ATTRIBUTE: AttributeName = AttributeName::new("issuer");
 
-    /// Whether it comes from `mock_provider`, under which the CLIs generate objects without hosts but still ask the real
-    /// provider to validate the configuration.
+    /// Whether it comes from `mock_provider`, under which the CLIs generate objects without hosts
+    /// but still ask the real provider to validate the configuration.
     pub fn is_mock(&self) -> bool {
         self.nodes.known().is_some_and(Vec::is_empty)
             && self.urls.known().is_some_and(Vec::is_empty)

@@ -1,9 +1,6 @@
 //! The attributes that several resources share.
 
-#![allow(
-    missing_docs,
-    reason = "the doc comments of a model are the descriptions in its schema"
-)]
+#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
 
 pub mod cluster_handle;
 pub mod common;

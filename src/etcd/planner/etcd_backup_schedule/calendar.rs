@@ -4,15 +4,8 @@ use time::{Date, Month};
 
 use super::time_zone;
 
-pub(super) const WEEKDAYS: [&str; 7] = [
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-    "Sunday",
-];
+pub(super) const WEEKDAYS: [&str; 7] =
+    ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 /// Names that stand for an expression. The misspelling is systemd's.
 const SHORTHANDS: [(&[&str], &str); 8] = [
@@ -22,10 +15,7 @@ const SHORTHANDS: [(&[&str], &str); 8] = [
     (&["weekly"], "Mon"),
     (&["monthly"], "*-1"),
     (&["quarterly"], "1,4,7,10-1"),
-    (
-        &["semiannually", "semi-annually", "biannually", "bi-annually"],
-        "1,7-1",
-    ),
+    (&["semiannually", "semi-annually", "biannually", "bi-annually"], "1,7-1"),
     (&["yearly", "annually", "anually"], "1-1"),
 ];
 
@@ -39,7 +29,8 @@ const MAX_ENTRIES: usize = 241;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Error {
     #[error(
-        "it does not have the form \"[weekdays] [year-month-day] [hour:minute[:second]] [time zone]\""
+        "it does not have the form \"[weekdays] [year-month-day] [hour:minute[:second]] [time \
+         zone]\""
     )]
     Syntax,
     #[error("the weekdays are invalid; ranges run from Mon to Sun, as in \"Mon..Fri,Sun\"")]
@@ -106,16 +97,8 @@ impl Entry {
         };
         Some(match end {
             Some(end) if end < start => return None,
-            Some(end) if end - start < step => Self {
-                start,
-                end: None,
-                step: 0,
-            },
-            _ => Self {
-                start,
-                end: end.map(|end| end - (end - start) % step),
-                step,
-            },
+            Some(end) if end - start < step => Self { start, end: None, step: 0 },
+            _ => Self { start, end: end.map(|end| end - (end - start) % step), step },
         })
     }
 
@@ -150,7 +133,8 @@ fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Seconds may have a fraction, which is rounded to microseconds. systemd stores the result in an `int`.
+/// Seconds may have a fraction, which is rounded to microseconds. systemd stores the result in an
+/// `int`.
 fn number(text: &str, unit: Unit) -> Option<i64> {
     let (whole, fraction) = split(text, ".");
     if !is_digits(whole) || fraction.is_some_and(|digits| unit != SECOND || !is_digits(digits)) {
@@ -172,10 +156,7 @@ impl Field {
         if text == "*" {
             return Ok(Self(unit, Vec::new()));
         }
-        let invalid = || Error::Field {
-            unit: unit.name,
-            text: text.to_owned(),
-        };
+        let invalid = || Error::Field { unit: unit.name, text: text.to_owned() };
         let entries = text.split(',').map(|entry| Entry::parse(entry, unit));
         let entries: Option<Vec<Entry>> = entries.collect();
         let entries = entries.filter(|entries| entries.len() <= MAX_ENTRIES);
@@ -291,10 +272,7 @@ impl Calendar {
             let length = i64::from(start.month().length(start.year()));
             let from_end = self.day.0 == DAY_FROM_END;
             (1..=length)
-                .filter(move |day| {
-                    self.day
-                        .matches(if from_end { length + 1 - day } else { *day })
-                })
+                .filter(move |day| self.day.matches(if from_end { length + 1 - day } else { *day }))
                 .map(move |day| i64::from(start.to_julian_day()) + day - 1)
         });
         // Julian day 0 is a Monday.
@@ -349,9 +327,7 @@ fn weekdays(text: &str) -> Result<([bool; 7], &str), Error> {
         let ends = range.split_once("..").or_else(|| range.split_once('-'));
         let (first, last) = ends.unwrap_or((range, range));
         let ends = weekday(first).zip(weekday(last));
-        let (first, last) = ends
-            .filter(|(first, last)| first <= last)
-            .ok_or(Error::Weekdays)?;
+        let (first, last) = ends.filter(|(first, last)| first <= last).ok_or(Error::Weekdays)?;
         days[first..=last].fill(true);
     }
     Ok((days, rest))

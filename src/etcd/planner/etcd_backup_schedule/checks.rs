@@ -46,10 +46,7 @@ const CHECKS: [Check<View>; 10] = [
     row(&[Stage::Read], |view, problems| {
         let desired = &view.desired;
         for key in desired.nodes.keys() {
-            let record = view
-                .observed
-                .host(key)
-                .and_then(|host| record(desired, host));
+            let record = view.observed.host(key).and_then(|host| record(desired, host));
             // One warning: the CLI shows only the first of several with one summary.
             let warning = record.unwrap_or_default().warnings.join(" ");
             if !warning.is_empty() {
@@ -82,8 +79,8 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
                         "systemd on that host would reject the timer. Nothing was changed.",
                     )
                     .hint(
-                        "Use UTC or a name that \
-                     `timedatectl list-timezones` prints there, or install the tzdata package.",
+                        "Use UTC or a name that `timedatectl list-timezones` prints there, or \
+                         install the tzdata package.",
                     );
             }
         }
@@ -97,11 +94,7 @@ fn refuse(view: &View, problems: &mut Problems) {
     };
     let names = [
         (Common::NAME, &before.name, &configured.name),
-        (
-            Config::CLUSTER,
-            &before.cluster.name,
-            &configured.cluster.name,
-        ),
+        (Config::CLUSTER, &before.cluster.name, &configured.cluster.name),
     ];
     for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
         problems
@@ -109,14 +102,10 @@ fn refuse(view: &View, problems: &mut Problems) {
                 attribute,
                 format!("{attribute} cannot be changed"),
                 format!(
-                    "The plan would change it from \"{old}\" to \"{new}\". Nothing was \
-                 changed."
+                    "The plan would change it from \"{old}\" to \"{new}\". Nothing was changed."
                 ),
             )
-            .hint(
-                "Create a second schedule and destroy this one. Its backups are \
-                 kept.",
-            );
+            .hint("Create a second schedule and destroy this one. Its backups are kept.");
     }
 }
 
@@ -130,12 +119,7 @@ mod tests {
 
     #[test]
     fn a_healthy_schedule_passes_at_every_stage() {
-        for stage in [
-            Stage::PlanChange,
-            Stage::Change,
-            Stage::Read,
-            Stage::Removal,
-        ] {
+        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
             let view = View::of(desired(), observe(applied(&desired())));
             assert_eq!(check(stage, &view).0, [], "{stage:?}");
         }
@@ -146,36 +130,19 @@ mod tests {
         let mut configured = desired();
         configured.directory = Some("/srv/backups".to_owned());
         let mut hosts = applied(&configured);
-        let open = FileFact {
-            user: "eve".to_owned(),
-            mode: 0o755,
-            ..FileFact::default()
-        };
-        hosts
-            .get_mut(&key("2"))
-            .expect("a host")
-            .files
-            .insert("/srv".to_owned(), open);
+        let open = FileFact { user: "eve".to_owned(), mode: 0o755, ..FileFact::default() };
+        hosts.get_mut(&key("2")).expect("a host").files.insert("/srv".to_owned(), open);
         let problems = check(Stage::Change, &View::of(configured, observe(hosts)));
-        let summaries: Vec<_> = problems
-            .0
-            .iter()
-            .map(|problem| problem.summary.as_str())
-            .collect();
-        assert_eq!(
-            summaries,
-            ["/srv on 10.0.1.12 is writable by users other than root"]
-        );
+        let summaries: Vec<_> = problems.0.iter().map(|problem| problem.summary.as_str()).collect();
+        assert_eq!(summaries, ["/srv on 10.0.1.12 is writable by users other than root"]);
     }
 
     #[test]
     fn rejects_a_change_of_the_cluster() {
         let mut configured = desired();
         configured.cluster.name = crate::name::Name::parse("events").expect("a name");
-        let view = View {
-            before: Some(desired()),
-            ..View::of(configured, observe(applied(&desired())))
-        };
+        let view =
+            View { before: Some(desired()), ..View::of(configured, observe(applied(&desired()))) };
         let problems = check(Stage::PlanChange, &view);
         assert_eq!(problems.0[0].summary, "cluster cannot be changed");
     }

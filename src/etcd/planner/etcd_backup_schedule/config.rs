@@ -1,9 +1,6 @@
 //! The model of `etcd_backup_schedule`.
 
-#![allow(
-    missing_docs,
-    reason = "the doc comments of a model are the descriptions in its schema"
-)]
+#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
 
 use model::{Attr, Block, Model, Problems};
 
@@ -19,15 +16,15 @@ use crate::{
     },
 };
 
-/// Schedules encrypted backups of an etcd cluster, or of a CA's keys, to S3-compatible storage or a directory. systemd
-/// timers on the hosts take the backups, so no apply has to run. One host takes each backup, and the next host takes over
-/// if it fails.
+/// Schedules encrypted backups of an etcd cluster, or of a CA's keys, to S3-compatible storage or a
+/// directory. systemd timers on the hosts take the backups, so no apply has to run. One host takes
+/// each backup, and the next host takes over if it fails.
 ///
 /// Destroying this resource removes the timers and keeps the backups. See [Backup and
 /// restore](../guides/backup-and-restore.md).
 ///
-/// ~> **Note:** A backup can be restored only with the age private key of one of its `recipients`, its passphrase or its
-/// KMS key. Store private keys away from the cluster's hosts.
+/// ~> **Note:** A backup can be restored only with the age private key of one of its `recipients`,
+/// its passphrase or its KMS key. Store private keys away from the cluster's hosts.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
     #[tf(optional, description = format!(
@@ -42,9 +39,10 @@ pub struct Config {
          cluster that trusts the CA, so use separate `recipients`. {ISSUER_REFERENCE}"
     ))]
     pub issuer: Attr<IssuerHandle>,
-    /// When to take backups: an interval that divides an hour or a day, such as `30m`, or a systemd calendar expression,
-    /// such as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. Without a time zone, each host uses its own. Cron syntax is
-    /// rejected with an error that shows the equivalent. Default: `30m` for a cluster, `5m` for a CA.
+    /// When to take backups: an interval that divides an hour or a day, such as `30m`, or a systemd
+    /// calendar expression, such as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. Without a time
+    /// zone, each host uses its own. Cron syntax is rejected with an error that shows the
+    /// equivalent. Default: `30m` for a cluster, `5m` for a CA.
     #[tf(optional)]
     pub schedule: Attr<String>,
     /// Whether the timers run. Set it to `false` to pause backups. Default: `true`.
@@ -52,12 +50,14 @@ pub struct Config {
     pub enabled: Attr<bool>,
     #[tf(flatten = Storage::on_hosts())]
     pub storage: Storage,
-    /// Directory in which each host stores the backups that it takes, in addition to `s3` or instead of it. Its parent
-    /// directories must be writable only by root. Backups that are stored only here are lost with the host.
+    /// Directory in which each host stores the backups that it takes, in addition to `s3` or
+    /// instead of it. Its parent directories must be writable only by root. Backups that are stored
+    /// only here are lost with the host.
     #[tf(optional)]
     pub directory: Attr<String>,
-    /// Version number of the write-only attributes. Required if any of them is set. The provider cannot detect changes to
-    /// those attributes, so change this number to write their new values to the hosts.
+    /// Version number of the write-only attributes. Required if any of them is set. The provider
+    /// cannot detect changes to those attributes, so change this number to write their new values
+    /// to the hosts.
     #[tf(optional)]
     pub secrets_version: Attr<i64>,
     #[tf(block)]
@@ -77,37 +77,42 @@ pub struct Config {
     pub location: Attr<String>,
 }
 
-/// Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups of other clusters and
-/// schedules are never deleted.
+/// Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups of
+/// other clusters and schedules are never deleted.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RetentionConfig {
-    /// Number of days for which every backup is kept, from 1 to 36500. Required with `hourly`, `daily`, `weekly` or
-    /// `monthly`. Default: `90` for a cluster, `365` for a CA.
+    /// Number of days for which every backup is kept, from 1 to 36500. Required with `hourly`,
+    /// `daily`, `weekly` or `monthly`. Default: `90` for a cluster, `365` for a CA.
     #[tf(optional)]
     pub days: Attr<i64>,
     /// Number of most recent backups to keep regardless of their age, at least 1. Default: `10`.
     #[tf(optional)]
     pub keep_last: Attr<i64>,
-    /// Keeps the last backup of each hour, for this many of the most recent hours that have a backup. Default: `0`.
-    #[tf(optional)]
-    pub hourly: Attr<i64>,
-    /// Keeps the last backup of each day (UTC), for this many of the most recent days that have a backup. Default: `0`.
-    #[tf(optional)]
-    pub daily: Attr<i64>,
-    /// Keeps the last backup of each week (Monday to Sunday, UTC), for this many of the most recent weeks that have a
+    /// Keeps the last backup of each hour, for this many of the most recent hours that have a
     /// backup. Default: `0`.
     #[tf(optional)]
+    pub hourly: Attr<i64>,
+    /// Keeps the last backup of each day (UTC), for this many of the most recent days that have a
+    /// backup. Default: `0`.
+    #[tf(optional)]
+    pub daily: Attr<i64>,
+    /// Keeps the last backup of each week (Monday to Sunday, UTC), for this many of the most recent
+    /// weeks that have a backup. Default: `0`.
+    #[tf(optional)]
     pub weekly: Attr<i64>,
-    /// Keeps the last backup of each month (UTC), for this many of the most recent months that have a backup. Default: `0`.
+    /// Keeps the last backup of each month (UTC), for this many of the most recent months that have
+    /// a backup. Default: `0`.
     #[tf(optional)]
     pub monthly: Attr<i64>,
-    /// Key of the node whose host deletes expired backups from the bucket. If unset, the provider deletes nothing there,
-    /// and you can use a bucket lifecycle rule instead. Each host always deletes its own expired backups from `directory`.
+    /// Key of the node whose host deletes expired backups from the bucket. If unset, the provider
+    /// deletes nothing there, and you can use a bucket lifecycle rule instead. Each host always
+    /// deletes its own expired backups from `directory`.
     #[tf(optional)]
     pub node: Attr<String>,
-    /// Whether to delete all versions of expired backups from a versioned bucket. Otherwise they take up space until a
-    /// lifecycle rule removes them. It needs `s3:ListBucketVersions` and `s3:DeleteObjectVersion`, with which the host of
-    /// `node` can permanently delete any backup. Default: `false`.
+    /// Whether to delete all versions of expired backups from a versioned bucket. Otherwise they
+    /// take up space until a lifecycle rule removes them. It needs `s3:ListBucketVersions` and
+    /// `s3:DeleteObjectVersion`, with which the host of `node` can permanently delete any backup.
+    /// Default: `false`.
     #[tf(optional)]
     pub delete_versions: Attr<bool>,
     #[tf(flatten = AccessKey::described(
@@ -118,21 +123,23 @@ pub struct RetentionConfig {
     pub key: AccessKey,
 }
 
-/// Schedules a restore test. The test restores the latest backup into a temporary member, compares the result with the
-/// backup's manifest, and deletes the member. A failed test is reported as drift. It requires `s3` and a cluster of at
-/// least three members.
+/// Schedules a restore test. The test restores the latest backup into a temporary member, compares
+/// the result with the backup's manifest, and deletes the member. A failed test is reported as
+/// drift. It requires `s3` and a cluster of at least three members.
 ///
-/// ~> **Note:** The host of `node` must be able to decrypt backups, so an attacker who controls that host can read them.
+/// ~> **Note:** The host of `node` must be able to decrypt backups, so an attacker who controls
+/// that host can read them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RehearsalConfig {
-    /// Key of the node whose host runs the restore test. The test runs only while all members are healthy.
+    /// Key of the node whose host runs the restore test. The test runs only while all members are
+    /// healthy.
     pub node: Attr<String>,
-    /// When to run the test, in the syntax of the top-level `schedule`. A missed or failed test is retried after a later
-    /// backup. Default: `Sun 04:00`.
+    /// When to run the test, in the syntax of the top-level `schedule`. A missed or failed test is
+    /// retried after a later backup. Default: `Sun 04:00`.
     #[tf(optional)]
     pub schedule: Attr<String>,
-    /// The age private key that decrypts the backups, as written by `age-keygen`. Prefer a key pair that is used only for
-    /// restore tests. Not needed with `kms_key_id` or `passphrase`.
+    /// The age private key that decrypts the backups, as written by `age-keygen`. Prefer a key pair
+    /// that is used only for restore tests. Not needed with `kms_key_id` or `passphrase`.
     #[tf(optional, write_only)]
     pub identity: Attr<String>,
     #[tf(flatten = AccessKey::described(
@@ -147,22 +154,24 @@ pub struct RehearsalConfig {
     pub kms_credentials: Attr<KmsDecryptKey>,
 }
 
-/// Saves the changes between snapshots as encrypted deltas, so that a restore can stop at a chosen time or revision. It
-/// requires `s3`. See [Point-in-time recovery](../guides/point-in-time-recovery.md).
+/// Saves the changes between snapshots as encrypted deltas, so that a restore can stop at a chosen
+/// time or revision. It requires `s3`. See [Point-in-time
+/// recovery](../guides/point-in-time-recovery.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct PointInTimeConfig {
-    /// Time between two deltas, which is also the precision of a restore by time: a number of minutes that divides an hour,
-    /// from `1m` to `15m`. Default: `1m`.
+    /// Time between two deltas, which is also the precision of a restore by time: a number of
+    /// minutes that divides an hour, from `1m` to `15m`. Default: `1m`.
     #[tf(optional)]
     pub interval: Attr<String>,
-    /// Number of days for which recovery points are kept, from 1 to 90. The snapshots of those days are kept too. Deltas
-    /// are deleted only if `retention.node` is set. Default: `7`, or `retention.days` if that is lower.
+    /// Number of days for which recovery points are kept, from 1 to 90. The snapshots of those days
+    /// are kept too. Deltas are deleted only if `retention.node` is set. Default: `7`, or
+    /// `retention.days` if that is lower.
     #[tf(optional)]
     pub days: Attr<i64>,
 }
 
-/// Reports to a heartbeat monitoring service, such as Healthchecks.io, which alerts you when backups stop. The URLs are
-/// treated as secrets.
+/// Reports to a heartbeat monitoring service, such as Healthchecks.io, which alerts you when
+/// backups stop. The URLs are treated as secrets.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct PingConfig {
     /// URL to request after a backup has been stored and verified.
@@ -176,42 +185,42 @@ pub struct PingConfig {
     pub rehearsal_url: Attr<String>,
 }
 
-/// The HTTP proxy through which the hosts reach the bucket, KMS and the `ping` URLs. Its settings are treated as secrets,
-/// so change `secrets_version` with them.
+/// The HTTP proxy through which the hosts reach the bucket, KMS and the `ping` URLs. Its settings
+/// are treated as secrets, so change `secrets_version` with them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct ProxyConfig {
-    /// URL of the proxy, such as `http://proxy.example:3128`. It may contain a user name and a password.
+    /// URL of the proxy, such as `http://proxy.example:3128`. It may contain a user name and a
+    /// password.
     #[tf(optional, write_only)]
     pub url: Attr<String>,
-    /// Comma-separated domains, addresses and CIDR ranges to reach directly, as in `NO_PROXY`. The instance metadata
-    /// service is always reached directly.
+    /// Comma-separated domains, addresses and CIDR ranges to reach directly, as in `NO_PROXY`. The
+    /// instance metadata service is always reached directly.
     #[tf(optional, write_only)]
     pub no_proxy: Attr<String>,
 }
 
 fn common() -> Block {
     let nodes = describe_nodes(
-        "The hosts that take backups, under the same node keys as in the cluster or CA. \
-         Default: all of its hosts, with their SSH settings.",
+        "The hosts that take backups, under the same node keys as in the cluster or CA. Default: \
+         all of its hosts, with their SSH settings.",
         &[IDENTIFYING_ADDRESS, MACHINE],
     );
     Common::described(Descriptions {
         noun: "backup schedule",
         name: "Name of the schedule, unique on its hosts: 1 to 40 lowercase letters, digits and \
-             hyphens. Cannot be changed.",
+               hyphens. Cannot be changed.",
         nodes: &nodes,
         inherits_nodes: true,
-        delete_data: "Has no effect on this resource: destroying a schedule never deletes its backups.",
+        delete_data: "Has no effect on this resource: destroying a schedule never deletes its \
+                      backups.",
     })
 }
 
 impl Config {
     /// Checks the access key of every block that has one.
     pub fn check_access_keys(&self) -> Problems {
-        let (mut problems, rehearsal) = (
-            self.storage.check_access_keys(),
-            self.rehearsal.or_default(),
-        );
+        let (mut problems, rehearsal) =
+            (self.storage.check_access_keys(), self.rehearsal.or_default());
         problems.extend_in(Self::RETENTION, self.retention.or_default().key.check());
         problems.extend_in(Self::REHEARSAL, rehearsal.key.check());
         let kms = Self::REHEARSAL.member(RehearsalConfig::KMS_CREDENTIALS);

@@ -2,9 +2,8 @@
 
 use super::calendar::WEEKDAYS;
 
-const MONTHS: [&str; 12] = [
-    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
-];
+const MONTHS: [&str; 12] =
+    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const CRON_WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 const SHORTHANDS: [(&str, &str); 7] = [
@@ -18,8 +17,9 @@ const SHORTHANDS: [(&str, &str); 7] = [
     ("@annually", "yearly"),
 ];
 
-/// The calendar expressions that together elapse when the cron expression does; `None` if it is not one. There are two
-/// if it restricts both the day of the month and the weekday: cron runs when either matches, systemd when both do.
+/// The calendar expressions that together elapse when the cron expression does; `None` if it is not
+/// one. There are two if it restricts both the day of the month and the weekday: cron runs when
+/// either matches, systemd when both do.
 pub(super) fn translate(text: &str) -> Option<Vec<String>> {
     if let Some((_, calendar)) = SHORTHANDS.iter().find(|(name, _)| *name == text.trim()) {
         return Some(vec![(*calendar).to_owned()]);
@@ -31,11 +31,7 @@ pub(super) fn translate(text: &str) -> Option<Vec<String>> {
     let field = |text, min, max, names: &[&str]| {
         values(text, min, max, names).map(|values| list(&values, min, max))
     };
-    let time = format!(
-        "{}:{}",
-        field(hour, 0, 23, &[])?,
-        field(minute, 0, 59, &[])?
-    );
+    let time = format!("{}:{}", field(hour, 0, 23, &[])?, field(minute, 0, 59, &[])?);
     let (days, months) = (field(day, 1, 31, &[])?, field(month, 1, 12, &MONTHS)?);
     let weekdays = weekday_list(&values(weekday, 0, 7, &CRON_WEEKDAYS)?);
     let calendar = |weekdays: &str, days: &str| format!("{weekdays}*-{months}-{days} {time}");
@@ -50,12 +46,8 @@ pub(super) fn translate(text: &str) -> Option<Vec<String>> {
 /// The values of one field, sorted. `names` stand for the values from `min` on.
 fn values(field: &str, min: usize, max: usize, names: &[&str]) -> Option<Vec<usize>> {
     let value = |text: &str| {
-        let position = names
-            .iter()
-            .position(|name| name.eq_ignore_ascii_case(text));
-        let value = position
-            .map(|index| min + index)
-            .or_else(|| text.parse().ok());
+        let position = names.iter().position(|name| name.eq_ignore_ascii_case(text));
+        let value = position.map(|index| min + index).or_else(|| text.parse().ok());
         value.filter(|value| (min..=max).contains(value))
     };
     let mut values = Vec::new();
@@ -67,10 +59,7 @@ fn values(field: &str, min: usize, max: usize, names: &[&str]) -> Option<Vec<usi
             None if range == entry => (value(range)?, value(range)?),
             None => (value(range)?, max),
         };
-        let step = step
-            .parse::<usize>()
-            .ok()
-            .filter(|step| *step > 0 && first <= last)?;
+        let step = step.parse::<usize>().ok().filter(|step| *step > 0 && first <= last)?;
         values.extend((first..=last).step_by(step));
     }
     values.sort_unstable();
@@ -84,9 +73,7 @@ fn list(values: &[usize], min: usize, max: usize) -> String {
         return "*".to_owned();
     }
     if let [first, second, _, ..] = *values
-        && (first..=max)
-            .step_by(second - first)
-            .eq(values.iter().copied())
+        && (first..=max).step_by(second - first).eq(values.iter().copied())
     {
         return format!("{first:02}/{}", second - first);
     }
@@ -131,13 +118,7 @@ mod tests {
             assert_eq!(translate(cron).expect(cron), expected);
             assert!(expected.iter().all(|text| Calendar::parse(text).is_ok()));
         }
-        for other in [
-            "0 24 * * *",
-            "*/0 * * * *",
-            "5-1 * * * *",
-            "0 0 3 * * ?",
-            "@reboot",
-        ] {
+        for other in ["0 24 * * *", "*/0 * * * *", "5-1 * * * *", "0 0 3 * * ?", "@reboot"] {
             assert_eq!(translate(other), None, "{other}");
         }
     }

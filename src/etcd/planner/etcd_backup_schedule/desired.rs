@@ -40,10 +40,7 @@ pub struct Cluster {
 /// The name under which a CA's keys are backed up, and their ID once the root exists.
 pub fn ca_subject(issuer: &Issuer) -> Option<(Name, Option<String>)> {
     let id = issuer.fingerprint.as_ref().and_then(|root| root.get(..16));
-    Some((
-        Name::parse(&format!("ca-{}", issuer.name)).ok()?,
-        id.map(str::to_owned),
-    ))
+    Some((Name::parse(&format!("ca-{}", issuer.name)).ok()?, id.map(str::to_owned)))
 }
 
 impl Cluster {
@@ -123,10 +120,7 @@ impl Desired {
     pub fn read(config: &Config, cluster: Cluster, problems: &mut Problems) -> Option<Self> {
         let name = read_name(config, problems);
         let nodes = node::resolve(&config.common.nodes, problems);
-        for key in nodes
-            .keys()
-            .filter(|key| !cluster.members.contains_key(key))
-        {
+        for key in nodes.keys().filter(|key| !cluster.members.contains_key(key)) {
             problems.error(
                 Common::NODES.key(key.as_str()),
                 format!("Cluster {} has no node \"{key}\"", cluster.name),
@@ -141,17 +135,9 @@ impl Desired {
             None => ("30m", 90),
         };
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
-        let destination = config
-            .storage
-            .destination(config.directory.cloned(), problems);
+        let destination = config.storage.destination(config.directory.cloned(), problems);
         if let Some(path) = config.directory.known() {
-            paths::check(
-                Config::DIRECTORY,
-                path,
-                "Backups",
-                &format!("{HOME}/backups"),
-                problems,
-            );
+            paths::check(Config::DIRECTORY, path, "Backups", &format!("{HOME}/backups"), problems);
         }
         let rules = config.retention.or_default();
         let is_enforced = !rules.node.is_null() || !config.directory.is_null();
@@ -179,12 +165,7 @@ impl Desired {
         if problems.has_errors() {
             return None;
         }
-        let Destination {
-            s3,
-            directory,
-            encryption,
-            compression,
-        } = destination?;
+        let Destination { s3, directory, encryption, compression } = destination?;
         Some(Self {
             name: name?,
             id: config.common.id.or_default(),
@@ -211,11 +192,7 @@ impl Desired {
         match (&self.s3, &self.directory) {
             (Some(s3), _) => format!("s3://{}/{}", s3.bucket, folder(&s3.prefix)),
             (None, directory) => {
-                format!(
-                    "{}/{}",
-                    directory.as_deref().unwrap_or_default(),
-                    folder("")
-                )
+                format!("{}/{}", directory.as_deref().unwrap_or_default(), folder(""))
             }
         }
     }
@@ -230,7 +207,7 @@ fn read_name(config: &Config, problems: &mut Problems) -> Option<Name> {
     if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*text) {
         let detail = format!(
             "The name \"{text}\" is reserved for one-off snapshots, which no schedule may delete. \
-                 Choose a different name."
+             Choose a different name."
         );
         problems.error(Common::NAME, "Reserved name", detail);
     }
@@ -250,21 +227,14 @@ fn read_rehearsal(
     let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));
     if key.is_none() {
         let detail = format!("\"{configured}\" is not a key of nodes.");
-        problems.error(
-            Config::REHEARSAL.member(RehearsalConfig::NODE),
-            "No such node",
-            detail,
-        );
+        problems.error(Config::REHEARSAL.member(RehearsalConfig::NODE), "No such node", detail);
     }
     let calendar = schedule::read(rehearsal.schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
-        let detail = "A restore test uses memory and disk on a member's host, which is too risky in a \
-             cluster of fewer than three members. Test restores on a separate machine instead.";
-        problems.error(
-            Config::REHEARSAL,
-            "Cluster is too small for a restore test",
-            detail,
-        );
+        let detail = "A restore test uses memory and disk on a member's host, which is too risky \
+                      in a cluster of fewer than three members. Test restores on a separate \
+                      machine instead.";
+        problems.error(Config::REHEARSAL, "Cluster is too small for a restore test", detail);
     }
     if config.storage.s3.known().is_none() {
         let detail = "The restore test restores the latest backup in the bucket. Add an s3 block.";
@@ -287,9 +257,7 @@ mod tests {
         let mut config = config();
         change(&mut config);
         let problems = problems(&config).into_iter();
-        problems
-            .map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary))
-            .collect()
+        problems.map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary)).collect()
     }
 
     fn s3(change: impl Fn(&mut S3Place)) -> Vec<String> {
@@ -299,10 +267,7 @@ mod tests {
     #[test]
     fn requires_a_destination_and_encryption() {
         assert_eq!(summaries(|_| {}), Vec::<String>::new());
-        assert_eq!(
-            summaries(|config| config.storage.s3 = Attr::Null),
-            [": No backup destination"]
-        );
+        assert_eq!(summaries(|config| config.storage.s3 = Attr::Null), [": No backup destination"]);
         let open = summaries(|config| config.storage.keys = Keys::default());
         assert_eq!(open, ["recipients: Backups would not be encrypted"]);
         let both = summaries(|config| config.storage.keys.kms_key_id = "alias/a".into());
@@ -317,33 +282,18 @@ mod tests {
 
     #[test]
     fn reports_invalid_bucket_settings_at_their_attributes() {
-        assert_eq!(
-            s3(|s3| s3.bucket = "Acme".into()),
-            ["s3.bucket: Invalid bucket"]
-        );
-        assert_eq!(
-            s3(|s3| s3.prefix = "a//b".into()),
-            ["s3.prefix: Invalid prefix"]
-        );
-        assert_eq!(
-            s3(|s3| s3.region = Attr::Null),
-            ["s3.region: Missing region"]
-        );
-        assert_eq!(
-            s3(|s3| s3.endpoint = "minio:9000".into()),
-            ["s3.endpoint: Invalid URL"]
-        );
+        assert_eq!(s3(|s3| s3.bucket = "Acme".into()), ["s3.bucket: Invalid bucket"]);
+        assert_eq!(s3(|s3| s3.prefix = "a//b".into()), ["s3.prefix: Invalid prefix"]);
+        assert_eq!(s3(|s3| s3.region = Attr::Null), ["s3.region: Missing region"]);
+        assert_eq!(s3(|s3| s3.endpoint = "minio:9000".into()), ["s3.endpoint: Invalid URL"]);
     }
 
     #[test]
     fn validates_the_restore_test() {
         let rehearse = |node: &str, change: fn(&mut Config)| {
             summaries(|config| {
-                config.rehearsal = RehearsalConfig {
-                    node: node.into(),
-                    ..RehearsalConfig::default()
-                }
-                .into();
+                config.rehearsal =
+                    RehearsalConfig { node: node.into(), ..RehearsalConfig::default() }.into();
                 change(config);
             })
         };

@@ -34,9 +34,8 @@ pub(super) fn findings(
     host: &HostFacts,
 ) -> Vec<Finding<Step>> {
     let node = || key.clone();
-    let (units, idle): (Vec<_>, Vec<_>) = timers(desired, key)
-        .into_iter()
-        .partition(|_| desired.is_enabled);
+    let (units, idle): (Vec<_>, Vec<_>) =
+        timers(desired, key).into_iter().partition(|_| desired.is_enabled);
     let mut causes = finding::of_files(host, &[], &files(desired, key), &units);
     if host.owner.is_none() {
         causes.push(Cause::Pending);
@@ -50,50 +49,30 @@ pub(super) fn findings(
         causes.push(Cause::Drift(format!("{path} is missing")));
     }
     for timer in idle {
-        if host
-            .units
-            .get(&timer)
-            .is_some_and(|unit| unit.is_up() || unit.is_enabled())
-        {
-            causes.push(Cause::Drift(format!(
-                "{timer} is running, but enabled is false"
-            )));
+        if host.units.get(&timer).is_some_and(|unit| unit.is_up() || unit.is_enabled()) {
+            causes.push(Cause::Drift(format!("{timer} is running, but enabled is false")));
         }
     }
     causes.extend(secrets(desired, host));
     let mut found: Vec<_> = causes
         .into_iter()
-        .map(|cause| Finding {
-            cause,
-            step: Step::Install { node: node() },
-        })
+        .map(|cause| Finding { cause, step: Step::Install { node: node() } })
         .collect();
     // The restore test waits for a pending backup on the first node.
     let first = desired.nodes.keys().next();
-    let waits = first
-        .and_then(|first| backup(desired, observed, first, observed.host(first)?))
-        .is_some();
+    let waits =
+        first.and_then(|first| backup(desired, observed, first, observed.host(first)?)).is_some();
     let rehearsal =
         || rehearsal(desired, key, host).filter(|cause| !waits || *cause != Cause::Pending);
     if let Some(cause) = backup(desired, observed, key, host).or_else(rehearsal) {
-        found.push(Finding {
-            cause,
-            step: Step::TakeBackup { node: node() },
-        });
+        found.push(Finding { cause, step: Step::TakeBackup { node: node() } });
     }
-    found.extend(delta(desired, observed, key, host).map(|cause| Finding {
-        cause,
-        step: Step::SaveDelta { node: node() },
-    }));
-    if host
-        .journal
-        .as_ref()
-        .is_some_and(|entry| entry.id == desired.id)
-    {
-        found.push(Finding {
-            cause: Cause::Pending,
-            step: Step::ClaimCreation { node: node() },
-        });
+    found.extend(
+        delta(desired, observed, key, host)
+            .map(|cause| Finding { cause, step: Step::SaveDelta { node: node() } }),
+    );
+    if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
+        found.push(Finding { cause: Cause::Pending, step: Step::ClaimCreation { node: node() } });
     }
     found
 }
@@ -119,11 +98,7 @@ fn secrets(desired: &Desired, host: &HostFacts) -> Option<Cause> {
 
 /// The host's record of its backup runs; `None` before the first.
 pub(super) fn record(desired: &Desired, host: &HostFacts) -> Option<Record> {
-    let text = host
-        .files
-        .get(&record_file(&desired.name))?
-        .content
-        .as_ref()?;
+    let text = host.files.get(&record_file(&desired.name))?.content.as_ref()?;
     let record: Record = serde_json::from_str(text).ok()?;
     (record.format <= RECORD_FORMAT).then_some(record)
 }
@@ -141,10 +116,7 @@ fn backup(
     }
     let record = record(desired, host).unwrap_or_default();
     if record.failures >= FAILURES {
-        return Some(Cause::Drift(format!(
-            "backups are failing: {}",
-            record.error
-        )));
+        return Some(Cause::Drift(format!("backups are failing: {}", record.error)));
     }
     let is_first = desired.nodes.keys().next() == Some(key);
     match newest(desired, observed) {
@@ -158,10 +130,7 @@ fn backup(
             let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
             is_old.then(|| {
-                Cause::Drift(format!(
-                    "there has been no backup since {}",
-                    rfc3339(newest_ms)
-                ))
+                Cause::Drift(format!("there has been no backup since {}", rfc3339(newest_ms)))
             })
         }
     }
@@ -191,10 +160,7 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause
 /// When the latest backup in the configured location was taken, as Unix time in milliseconds.
 pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
     let location = desired.location();
-    let records = desired
-        .nodes
-        .keys()
-        .filter_map(|key| record(desired, observed.host(key)?));
+    let records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
     let here =
         records.filter(|record| record.verified_ms > 0 && record.object.starts_with(&location));
     here.map(|record| record.verified_ms).max()
@@ -202,11 +168,7 @@ pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
 
 /// The host's record of its deltas, if it has saved or found one with the current settings.
 fn progress(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Progress> {
-    let text = host
-        .files
-        .get(&progress_file(&desired.name))?
-        .content
-        .as_ref()?;
+    let text = host.files.get(&progress_file(&desired.name))?.content.as_ref()?;
     let progress: Progress = serde_json::from_str(text).ok()?;
     let is_current = progress.fingerprint == job(desired, key)?.fingerprint();
     (progress.format <= PROGRESS_FORMAT && is_current).then_some(progress)
@@ -219,8 +181,8 @@ pub fn recovery_point(desired: &Desired, observed: &Observed) -> Option<Progress
     known.max_by_key(|progress| progress.at_ms)
 }
 
-/// Why this host must save a delta now: it is the first node, and has not saved one with the current
-/// settings, or no host has saved one recently.
+/// Why this host must save a delta now: it is the first node, and has not saved one with the
+/// current settings, or no host has saved one recently.
 fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
     let is_first = desired.nodes.keys().next() == Some(key);
     let deltas = desired.deltas.filter(|_| desired.is_enabled && is_first)?;
@@ -230,10 +192,7 @@ fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts
     let newest_ms = recovery_point(desired, observed)?.at_ms;
     let limit_ms = (i64::from(deltas.interval_s) * MISSED + SLACK_S) * 1000;
     (host.now_ms.saturating_sub(newest_ms) > limit_ms).then(|| {
-        let sentence = format!(
-            "there has been no recovery point since {}",
-            rfc3339(newest_ms)
-        );
+        let sentence = format!("there has been no recovery point since {}", rfc3339(newest_ms));
         Cause::Drift(if own.error.is_empty() {
             sentence
         } else {

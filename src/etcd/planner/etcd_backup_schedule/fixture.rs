@@ -29,11 +29,7 @@ pub(super) fn config() -> Config {
     storage.s3 = s3.into();
     storage.keys.recipients = ["age1recipient"].into_iter().collect();
     Config {
-        common: Common {
-            name: "k8s".into(),
-            nodes: nodes(3).into(),
-            ..Common::default()
-        },
+        common: Common { name: "k8s".into(), nodes: nodes(3).into(), ..Common::default() },
         storage,
         secrets_version: 1.into(),
         ..Config::default()
@@ -94,10 +90,8 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
         for rendered in files(desired, key) {
             host.files.insert(rendered.path, written(&rendered.content));
         }
-        host.files
-            .insert(secrets_file(&desired.name), written("{}"));
-        host.files
-            .extend(desired.directory.clone().map(|path| (path, written(""))));
+        host.files.insert(secrets_file(&desired.name), written("{}"));
+        host.files.extend(desired.directory.clone().map(|path| (path, written(""))));
         for timer in timers(desired, key) {
             host.units.insert(timer, running());
         }
@@ -108,10 +102,7 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
             secrets_version: desired.secrets_version,
             record: String::new(),
         };
-        host.owner = Some(OwnerFact {
-            id: desired.id.clone(),
-            manifest: manifest.to_json(),
-        });
+        host.owner = Some(OwnerFact { id: desired.id.clone(), manifest: manifest.to_json() });
         let record = Record {
             format: RECORD_FORMAT,
             verified_ms: 1_797_845_400_000,
@@ -129,10 +120,5 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
 }
 
 pub(super) fn observe(hosts: BTreeMap<NodeKey, HostFacts>) -> Observed {
-    Observed::of(
-        hosts
-            .into_iter()
-            .map(|(key, host)| (key, Fact::Known(host)))
-            .collect(),
-    )
+    Observed::of(hosts.into_iter().map(|(key, host)| (key, Fact::Known(host))).collect())
 }

@@ -33,21 +33,11 @@ struct Task {
     description: &'static str,
 }
 
-const BACKUP: Task = Task {
-    noun: "backup",
-    command: "backup",
-    description: "Back up",
-};
-const REHEARSAL: Task = Task {
-    noun: "rehearsal",
-    command: "rehearse",
-    description: "Rehearse a restore of",
-};
-const DELTA: Task = Task {
-    noun: "delta",
-    command: "delta",
-    description: "Save the recent changes of",
-};
+const BACKUP: Task = Task { noun: "backup", command: "backup", description: "Back up" };
+const REHEARSAL: Task =
+    Task { noun: "rehearsal", command: "rehearse", description: "Rehearse a restore of" };
+const DELTA: Task =
+    Task { noun: "delta", command: "delta", description: "Save the recent changes of" };
 
 impl Task {
     /// Name of its service and timer, without the suffix.
@@ -58,14 +48,8 @@ impl Task {
     fn files(self, desired: &Desired, key: &NodeKey, calendar: &str) -> [RenderedFile; 2] {
         let (unit, rehearses) = (self.unit(&desired.name), rehearsal(desired, key).is_some());
         [
-            RenderedFile::unit(
-                &format!("{unit}.timer"),
-                timer_file(desired, self, calendar),
-            ),
-            RenderedFile::unit(
-                &format!("{unit}.service"),
-                service_file(desired, self, rehearses),
-            ),
+            RenderedFile::unit(&format!("{unit}.timer"), timer_file(desired, self, calendar)),
+            RenderedFile::unit(&format!("{unit}.service"), service_file(desired, self, rehearses)),
         ]
     }
 }
@@ -102,20 +86,12 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
         deltas: desired.deltas,
-        ..once(
-            &desired.cluster,
-            key,
-            desired.encryption.clone(),
-            desired.compression,
-        )?
+        ..once(&desired.cluster, key, desired.encryption.clone(), desired.compression)?
     }))
 }
 
 fn with_format(job: Job) -> Job {
-    Job {
-        format: job.required_format(),
-        ..job
-    }
+    Job { format: job.required_format(), ..job }
 }
 
 /// The calendar expression of the restore test, if this node runs it.
@@ -129,14 +105,12 @@ pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
     rehearsal(desired, key).map(interval_bound_days)
 }
 
-/// The time zones that the timers on the host of a node need, each with the attribute that names it.
+/// The time zones that the timers on the host of a node need, each with the attribute that names
+/// it.
 pub(super) fn time_zones(desired: &Desired, key: &NodeKey) -> Vec<(Path, String)> {
     let schedules = [
         (Config::SCHEDULE.into(), Some(desired.calendar.as_str())),
-        (
-            Config::REHEARSAL.member(RehearsalConfig::SCHEDULE),
-            rehearsal(desired, key),
-        ),
+        (Config::REHEARSAL.member(RehearsalConfig::SCHEDULE), rehearsal(desired, key)),
     ];
     let zones = schedules
         .into_iter()
@@ -152,10 +126,10 @@ pub fn once(
     compression: Compression,
 ) -> Option<Job> {
     let here = cluster.members.get(key)?;
-    let members = cluster.members.iter().map(|(node, member)| Member {
-        node: node.clone(),
-        url: member.url.clone(),
-    });
+    let members = cluster
+        .members
+        .iter()
+        .map(|(node, member)| Member { node: node.clone(), url: member.url.clone() });
     Some(with_format(Job {
         format: 0,
         name: Name::parse(SNAPSHOT_NAME).expect("a name"),
@@ -198,10 +172,7 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     }
     files.extend(job(desired, key).map(|job| {
         let text = serde_json::to_string_pretty(&job).expect("a job serializes to JSON");
-        RenderedFile {
-            mode: 0o600,
-            ..RenderedFile::public(job_file(&desired.name), text + "\n")
-        }
+        RenderedFile { mode: 0o600, ..RenderedFile::public(job_file(&desired.name), text + "\n") }
     }));
     files
 }
@@ -212,52 +183,27 @@ fn unwanted(desired: &Desired, key: &NodeKey) -> Vec<String> {
         rehearsal(desired, key).is_none().then_some(REHEARSAL),
         desired.deltas.is_none().then_some(DELTA),
     ];
-    let stems = tasks
-        .into_iter()
-        .flatten()
-        .map(|task| unit_path(&task.unit(&desired.name)));
-    stems
-        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")])
-        .collect()
+    let stems = tasks.into_iter().flatten().map(|task| unit_path(&task.unit(&desired.name)));
+    stems.flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]).collect()
 }
 
 /// The service runs as root in order to read the key of the cluster's user. It can write only to
 /// the directories of backups and their records.
 fn service_file(desired: &Desired, task: Task, rehearses: bool) -> String {
-    let Task {
-        command,
-        description,
-        ..
-    } = task;
+    let Task { command, description, .. } = task;
     // Both timers may elapse in the same minute.
-    let after = if task == REHEARSAL {
-        format!(" {}", service(&desired.name))
-    } else {
-        String::new()
-    };
-    let Desired {
-        name,
-        cluster,
-        directory,
-        ..
-    } = desired;
+    let after =
+        if task == REHEARSAL { format!(" {}", service(&desired.name)) } else { String::new() };
+    let Desired { name, cluster, directory, .. } = desired;
     let mut writable = "-/var/lib/etcd-node -/var/log/etcd-backups".to_owned();
     if let Some(directory) = directory {
         writable = format!("{writable} {directory}");
     }
     format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description={description} {}\n\
-         After=network-online.target{after}\n\
-         Wants=network-online.target\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         ExecStart={TIMER_HELPER} {command} {name}\n\
-         Nice=10\n\
-         IOSchedulingPriority=7\n\
-         {}{}",
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription={description} \
+         {}\nAfter=network-online.target{after}\nWants=network-online.target\n\n[Service]\n\
+         Type=oneshot\nExecStart={TIMER_HELPER} {command} \
+         {name}\nNice=10\nIOSchedulingPriority=7\n{}{}",
         cluster.label(),
         // Leave memory to the member on the same host; the kernel can reclaim the page cache. With
         // cgroup v1 systemd ignores this. MemoryLimit= would work there, but kills the restore test
@@ -270,31 +216,20 @@ fn service_file(desired: &Desired, task: Task, rehearses: bool) -> String {
 /// All hosts start at the same time, and the store decides which one takes the backup.
 fn timer_file(desired: &Desired, Task { description, .. }: Task, calendar: &str) -> String {
     format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description={description} {}\n\
-         \n\
-         [Timer]\n\
-         OnCalendar={calendar}\n\
-         AccuracySec=1s\n\
-         \n\
-         [Install]\n\
-         WantedBy=timers.target\n",
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription={description} {}\n\n[Timer]\n\
+         OnCalendar={calendar}\nAccuracySec=1s\n\n[Install]\nWantedBy=timers.target\n",
         desired.cluster.label(),
     )
 }
 
 /// Everything to install other than the secrets, in order.
 pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let directories = DIRECTORIES
-        .map(|(path, mode)| (path.to_owned(), mode))
-        .into_iter();
+    let directories = DIRECTORIES.map(|(path, mode)| (path.to_owned(), mode)).into_iter();
     // Backups are kept when the schedule is destroyed.
     let of_backups = desired.directory.iter().map(|path| (path.clone(), 0o700));
     let directories = directories.chain(of_backups);
-    let mut items: Vec<Item> = directories
-        .map(|(path, mode)| Item::SharedDirectory { path, mode })
-        .collect();
+    let mut items: Vec<Item> =
+        directories.map(|(path, mode)| Item::SharedDirectory { path, mode }).collect();
     items.push(Item::TimerHelper);
     // Remove these before writing the job. If the apply is interrupted, the outdated job makes the
     // next plan repeat this step.
@@ -306,10 +241,7 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 
 /// The paths to observe on a host.
 pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
-    let mut paths: Vec<String> = files(desired, key)
-        .into_iter()
-        .map(|file| file.path)
-        .collect();
+    let mut paths: Vec<String> = files(desired, key).into_iter().map(|file| file.path).collect();
     paths.extend(DIRECTORIES.map(|(path, _)| path.to_owned()));
     paths.extend([record_file(&desired.name), secrets_file(&desired.name)]);
     paths.extend(desired.deltas.map(|_| progress_file(&desired.name)));

@@ -13,9 +13,7 @@ use crate::{
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
-    finding::plan(desired, observed, |key, host| {
-        findings(desired, observed, key, host)
-    })
+    finding::plan(desired, observed, |key, host| findings(desired, observed, key, host))
 }
 
 /// The announced steps of a creation, before any host has been observed.
@@ -30,30 +28,20 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let mut steps = vec![timers];
     if desired.is_enabled {
         steps.push(format!("take the first backup to {}", desired.location()));
-        steps.extend(
-            desired
-                .deltas
-                .map(|_| "save the first recovery point".to_owned()),
-        );
+        steps.extend(desired.deltas.map(|_| "save the first recovery point".to_owned()));
     }
     steps
 }
 
 /// The sorted differences on the observed hosts, one sentence each.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    finding::drift(desired, observed, |key, host| {
-        findings(desired, observed, key, host)
-    })
+    finding::drift(desired, observed, |key, host| findings(desired, observed, key, host))
 }
 
 /// The drift on the host of one node.
 pub(crate) fn drift_on(desired: &Desired, observed: &Observed, node: &NodeKey) -> Vec<String> {
     finding::drift(desired, observed, |key, host| {
-        if key == node {
-            findings(desired, observed, key, host)
-        } else {
-            Vec::new()
-        }
+        if key == node { findings(desired, observed, key, host) } else { Vec::new() }
     })
 }
 
@@ -136,14 +124,8 @@ mod tests {
             Deltas,
             delta::{Progress, progress_file},
         };
-        let deltas = Some(Deltas {
-            interval_s: 60,
-            days: 7,
-        });
-        let configured = Desired {
-            deltas,
-            ..desired()
-        };
+        let deltas = Some(Deltas { interval_s: 60, days: 7 });
+        let configured = Desired { deltas, ..desired() };
         let lines = |ages_min: &[i64]| {
             let mut hosts = applied(&configured);
             for (host, age_min) in hosts.values_mut().zip(ages_min) {
@@ -160,12 +142,7 @@ mod tests {
             }
             let observed = observe(hosts);
             let mut lines = drift(&configured, &observed);
-            lines.extend(
-                plan(&configured, &observed)
-                    .0
-                    .iter()
-                    .map(ToString::to_string),
-            );
+            lines.extend(plan(&configured, &observed).0.iter().map(ToString::to_string));
             lines
         };
         assert_eq!(lines(&[]), ["save a recovery point on node 1"]);
@@ -173,7 +150,8 @@ mod tests {
         assert_eq!(
             lines(&[30, 20]),
             [
-                "node 1 (10.0.1.11): there has been no recovery point since 2026-12-21T09:10:00Z: access denied",
+                "node 1 (10.0.1.11): there has been no recovery point since 2026-12-21T09:10:00Z: \
+                 access denied",
                 "save a recovery point on node 1"
             ]
         );
@@ -273,10 +251,7 @@ mod tests {
             ("0 3 * * *", 2, 4),
         ] {
             let is_drift = |days: i64| {
-                let configured = Desired {
-                    calendar: calendar.to_owned(),
-                    ..desired()
-                };
+                let configured = Desired { calendar: calendar.to_owned(), ..desired() };
                 let mut hosts = applied(&configured);
                 hosts.get_mut(&key("1")).expect("a host").now_ms =
                     1_797_845_400_000 + days * 86_400_000;
@@ -376,18 +351,12 @@ mod tests {
             ..desired()
         };
         let (steps, _) = plan(&other, &observe(applied(&desired())));
-        assert!(
-            steps.contains(&Step::TakeBackup { node: key("1") }),
-            "{steps:?}"
-        );
+        assert!(steps.contains(&Step::TakeBackup { node: key("1") }), "{steps:?}");
     }
 
     #[test]
     fn removes_the_timer_of_a_disabled_restore_test() {
-        let before = Desired {
-            rehearsal: Some((key("2"), "weekly".to_owned())),
-            ..desired()
-        };
+        let before = Desired { rehearsal: Some((key("2"), "weekly".to_owned())), ..desired() };
         let (steps, _) = plan(&desired(), &observe(applied(&before)));
         assert_eq!(steps, [Step::Install { node: key("2") }]);
         let timer = Item::Absent("/etc/systemd/system/etcd-rehearsal-k8s.timer".to_owned());
@@ -397,16 +366,9 @@ mod tests {
 
     #[test]
     fn a_directory_that_was_deleted_is_drift() {
-        let configured = Desired {
-            directory: Some("/srv/backups".to_owned()),
-            ..desired()
-        };
+        let configured = Desired { directory: Some("/srv/backups".to_owned()), ..desired() };
         let mut hosts = applied(&configured);
-        hosts
-            .get_mut(&key("2"))
-            .expect("a host")
-            .files
-            .remove("/srv/backups");
+        hosts.get_mut(&key("2")).expect("a host").files.remove("/srv/backups");
         assert_eq!(
             drift(&configured, &observe(hosts)),
             ["node 2 (10.0.1.12): /srv/backups is missing"]

@@ -31,50 +31,34 @@ pub(super) fn read(
             "Only an etcd cluster has revisions. Remove the block from the schedule of a CA.";
         problems.error(BLOCK, "A CA has no point-in-time recovery", detail);
     } else if !schedule.has_bucket {
-        let detail = "Any host must be able to continue the chain of deltas, so they are stored only in a bucket. Add an \
-             s3 block.";
+        let detail = "Any host must be able to continue the chain of deltas, so they are stored \
+                      only in a bucket. Add an s3 block.";
         problems.error(BLOCK, "Point-in-time recovery needs a bucket", detail);
     }
     let interval_ms = duration::milliseconds(config.interval.as_deref().unwrap_or("1m"));
-    let minutes = MINUTES
-        .into_iter()
-        .find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
+    let minutes =
+        MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
     if minutes.is_none() {
         let detail = "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.";
-        problems.error(
-            BLOCK.member(PointInTimeConfig::INTERVAL),
-            "Invalid interval",
-            detail,
-        );
+        problems.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
     }
     // The default never keeps data for longer than the retention block allows.
-    let default_days = schedule
-        .days
-        .map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
+    let default_days = schedule.days.map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
     if config.days.is_null() && (1..DEFAULT_DAYS).contains(&default_days) {
         let detail = format!(
-            "Because of retention.days, recovery points are kept for {default_days} instead of {DEFAULT_DAYS} days."
+            "Because of retention.days, recovery points are kept for {default_days} instead of \
+             {DEFAULT_DAYS} days."
         );
-        let hint = "Set \
-             point_in_time_recovery.days to the window that you need.";
-        problems
-            .warning(BLOCK, "The retention shortens the recovery window", detail)
-            .hint(hint);
+        let hint = "Set point_in_time_recovery.days to the window that you need.";
+        problems.warning(BLOCK, "The retention shortens the recovery window", detail).hint(hint);
     }
     let days = u32::try_from(config.days.cloned().unwrap_or_else(|| default_days.into())).ok();
     let days = days.filter(|days| (1..=90).contains(days));
     if days.is_none() {
         let detail = "point_in_time_recovery.days must be between 1 and 90.";
-        problems.error(
-            BLOCK.member(PointInTimeConfig::DAYS),
-            "Invalid number of days",
-            detail,
-        );
+        problems.error(BLOCK.member(PointInTimeConfig::DAYS), "Invalid number of days", detail);
     }
-    Some(Deltas {
-        interval_s: minutes? * 60,
-        days: days?,
-    })
+    Some(Deltas { interval_s: minutes? * 60, days: days? })
 }
 
 /// The timer's calendar expression. It is in UTC, so that all hosts start together.
@@ -86,48 +70,32 @@ pub(super) fn calendar(settings: Deltas) -> String {
 mod tests {
     use super::*;
 
-    const SCHEDULE: Schedule = Schedule {
-        has_bucket: true,
-        is_of_ca: false,
-        days: Some(90),
-    };
+    const SCHEDULE: Schedule = Schedule { has_bucket: true, is_of_ca: false, days: Some(90) };
 
     fn of(
         interval: Option<&str>,
         days: Option<i64>,
         schedule: Schedule,
     ) -> Result<(u32, u32), String> {
-        let config = PointInTimeConfig {
-            interval: interval.into(),
-            days: days.into(),
-        };
+        let config = PointInTimeConfig { interval: interval.into(), days: days.into() };
         let mut problems = Problems::default();
         let settings = read(&config, schedule, &mut problems);
         match problems.0.pop() {
             Some(problem) => Err(problem.summary),
-            None => Ok(settings
-                .map(|settings| (settings.interval_s, settings.days))
-                .expect("settings")),
+            None => {
+                Ok(settings.map(|settings| (settings.interval_s, settings.days)).expect("settings"))
+            }
         }
     }
 
     #[test]
     fn the_default_is_every_minute_for_a_week_or_the_shorter_retention() {
         assert_eq!(of(None, None, SCHEDULE), Ok((60, 7)));
-        let short = Schedule {
-            days: Some(2),
-            ..SCHEDULE
-        };
+        let short = Schedule { days: Some(2), ..SCHEDULE };
         let (config, mut problems) = (PointInTimeConfig::default(), Problems::default());
-        assert_eq!(
-            read(&config, short, &mut problems).map(|settings| settings.days),
-            Some(2)
-        );
+        assert_eq!(read(&config, short, &mut problems).map(|settings| settings.days), Some(2));
         assert!(!problems.has_errors());
-        assert_eq!(
-            problems.0[0].summary,
-            "The retention shortens the recovery window"
-        );
+        assert_eq!(problems.0[0].summary, "The retention shortens the recovery window");
         assert_eq!(of(Some("300s"), Some(30), short), Ok((300, 30)));
     }
 
@@ -138,25 +106,11 @@ mod tests {
             (of(Some("7m"), None, SCHEDULE), "Invalid interval"),
             (of(None, Some(0), SCHEDULE), "Invalid number of days"),
             (
-                of(
-                    None,
-                    None,
-                    Schedule {
-                        has_bucket: false,
-                        ..SCHEDULE
-                    },
-                ),
+                of(None, None, Schedule { has_bucket: false, ..SCHEDULE }),
                 "Point-in-time recovery needs a bucket",
             ),
             (
-                of(
-                    None,
-                    None,
-                    Schedule {
-                        is_of_ca: true,
-                        ..SCHEDULE
-                    },
-                ),
+                of(None, None, Schedule { is_of_ca: true, ..SCHEDULE }),
                 "A CA has no point-in-time recovery",
             ),
         ] {

@@ -40,11 +40,7 @@ fn cron_translates_only_to_valid_calendars() {
 fn a_cron_range_translates_like_the_list_of_its_values() {
     let generate = |random: &mut Generator| {
         let first = random.below(60);
-        (
-            first,
-            first + random.below(60 - first),
-            1 + random.below(30),
-        )
+        (first, first + random.below(60 - first), 1 + random.below(30))
     };
     check(500, generate, |(first, last, step)| {
         let minutes = (first..=last).step_by(step);

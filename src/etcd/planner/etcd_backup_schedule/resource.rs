@@ -47,20 +47,13 @@ impl OnHosts for Desired {
     }
 
     fn creation_fingerprint(&self) -> String {
-        let nodes = self
-            .nodes
-            .iter()
-            .map(|(key, node)| format!("{key}={}", node.host));
+        let nodes = self.nodes.iter().map(|(key, node)| format!("{key}={}", node.host));
         let nodes: Vec<String> = nodes.collect();
         sha256(format!("{} {} {}", self.name, self.cluster.name, nodes.join(" ")).as_bytes())
     }
 
     fn settings(&self) -> Self {
-        Self {
-            id: String::new(),
-            record: String::new(),
-            ..self.clone()
-        }
+        Self { id: String::new(), record: String::new(), ..self.clone() }
     }
 
     fn announce_creation(&self) -> Vec<String> {

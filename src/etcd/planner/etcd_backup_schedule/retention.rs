@@ -46,11 +46,7 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
         let count = usize::try_from(count.or_default()).ok();
         count.filter(|count| *count <= 100_000).unwrap_or_else(|| {
             let detail = format!("retention.{name} must be between 0 and 100000.");
-            problems.error(
-                Config::RETENTION.member(name),
-                "Invalid number of backups",
-                detail,
-            );
+            problems.error(Config::RETENTION.member(name), "Invalid number of backups", detail);
             0
         })
     };
@@ -60,7 +56,8 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
         weekly: count(RetentionConfig::WEEKLY, &config.weekly),
         monthly: count(RetentionConfig::MONTHLY, &config.monthly),
     };
-    // The default would hide the tiers, and a shorter one would delete backups when a tier is added.
+    // The default would hide the tiers, and a shorter one would delete backups when a tier is
+    // added.
     if !tiers.is_empty() && config.days.is_null() {
         problems.error(
             Config::RETENTION,
@@ -96,10 +93,7 @@ mod tests {
         };
         let mut config = config();
         retention(&mut config).weekly = 4.into();
-        assert_eq!(
-            summaries(&config),
-            ["Missing retention.days", "Missing retention.node"]
-        );
+        assert_eq!(summaries(&config), ["Missing retention.days", "Missing retention.node"]);
         retention(&mut config).days = 2.into();
         retention(&mut config).node = "1".into();
         assert_eq!(summaries(&config), [""; 0]);
@@ -112,10 +106,7 @@ mod tests {
         let mut desired = desired();
         let text = serde_json::to_string(&job(&desired, &key("1"))).expect("JSON");
         assert!(text.starts_with(r#"{"format":1,"#), "{text}");
-        assert!(
-            text.contains(r#""retention":{"days":90,"keep_last":10},"#),
-            "{text}"
-        );
+        assert!(text.contains(r#""retention":{"days":90,"keep_last":10},"#), "{text}");
         assert!(!text.contains("compression"), "{text}");
         desired.retention.tiers.monthly = 12;
         assert_eq!(job(&desired, &key("1")).expect("a job").format, 2);

@@ -27,40 +27,44 @@ const NAMED: [(&str, i64); 8] = [
     ("yearly", 366 * DAY_S),
 ];
 
-/// The calendar expression of a schedule: an interval is converted, anything else is returned as it is.
+/// The calendar expression of a schedule: an interval is converted, anything else is returned as it
+/// is.
 ///
-/// It validates nothing, because a state can hold an expression that an earlier release accepted and systemd does not,
-/// and that state must stay readable. [`check`] validates configurations.
+/// It validates nothing, because a state can hold an expression that an earlier release accepted
+/// and systemd does not, and that state must stay readable. [`check`] validates configurations.
 pub(super) fn read(text: &str) -> String {
     let interval = duration::milliseconds(text).and_then(calendar);
     interval.unwrap_or_else(|| text.to_owned())
 }
 
-/// Problems with the value of an attribute `schedule`. They do not depend on the cluster, which may be unknown.
+/// Problems with the value of an attribute `schedule`. They do not depend on the cluster, which may
+/// be unknown.
 pub fn check(text: &str) -> Problems {
     let mut problems = Problems::default();
     match Calendar::parse(&read(text)) {
         Err(error) => {
             let (cause, hint) = explain(text, &error);
-            problems
-                .error(Config::SCHEDULE, "Invalid schedule", cause)
-                .hint(hint);
+            problems.error(Config::SCHEDULE, "Invalid schedule", cause).hint(hint);
         }
         Ok(calendar) if calendar.never_elapses() => {
             problems.warning(
-            Config::SCHEDULE,
-            "The schedule never runs",
-            format!(
-                "No date matches {text:?}, so the timer has no next run. Choose a date that exists."
-            ),
-        );
+                Config::SCHEDULE,
+                "The schedule never runs",
+                format!(
+                    "No date matches {text:?}, so the timer has no next run. Choose a date that \
+                     exists."
+                ),
+            );
         }
         Ok(calendar) => {
             if let Some(year) = calendar.last_year() {
                 problems.warning(
                     Config::SCHEDULE,
                     format!("The schedule ends in {year}"),
-                    format!("After the last date that matches {text:?}, the timer has no next run. Use * as the year."),
+                    format!(
+                        "After the last date that matches {text:?}, the timer has no next run. \
+                         Use * as the year."
+                    ),
                 );
             }
         }
@@ -73,9 +77,11 @@ fn explain(text: &str, error: &Error) -> (String, String) {
     // All hosts start at the same moment, so an interval must divide the hour or the day.
     if duration::milliseconds(text).is_some() {
         let cause = format!(
-            "The interval {text:?} is not a whole number of minutes that divides an hour, or of hours that divides a day."
+            "The interval {text:?} is not a whole number of minutes that divides an hour, or of \
+             hours that divides a day."
         );
-        let hint = "Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd calendar expression.";
+        let hint = "Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd \
+                    calendar expression.";
         return (cause, hint.to_owned());
     }
     let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.");
@@ -83,8 +89,8 @@ fn explain(text: &str, error: &Error) -> (String, String) {
         Some([calendar]) => return (cron, format!("The equivalent is {calendar:?}.")),
         Some([by_date, by_weekday]) => {
             let hint = format!(
-                "It has no single equivalent, because cron runs when the day or the weekday matches. Choose \
-                 {by_date:?} or {by_weekday:?}."
+                "It has no single equivalent, because cron runs when the day or the weekday \
+                 matches. Choose {by_date:?} or {by_weekday:?}."
             );
             return (cron, hint);
         }
@@ -95,7 +101,8 @@ fn explain(text: &str, error: &Error) -> (String, String) {
             "Use a name from `timedatectl list-timezones`, such as {}.",
             time_zone::suggestion(word).unwrap_or("Europe/Berlin")
         ),
-        _ => "Use \"30m\", \"*:0/30\" or \"Mon..Fri 04:00\", for example. `systemd-analyze calendar` tests an expression."
+        _ => "Use \"30m\", \"*:0/30\" or \"Mon..Fri 04:00\", for example. `systemd-analyze \
+              calendar` tests an expression."
             .to_owned(),
     };
     let cause =
@@ -103,16 +110,16 @@ fn explain(text: &str, error: &Error) -> (String, String) {
     (cause, hint)
 }
 
-/// The longest time between two runs. A schedule that does not repeat counts as daily, so that the age of its backups is
-/// checked too.
+/// The longest time between two runs. A schedule that does not repeat counts as daily, so that the
+/// age of its backups is checked too.
 pub(super) fn interval_s(calendar: &str) -> i64 {
     let calendar = Calendar::parse(calendar).ok();
     let gap_s = calendar.and_then(|calendar| calendar.longest_gap_s());
     gap_s.unwrap_or(DAY_S)
 }
 
-/// An upper bound for the days between two runs, from 1 to 366. It is written to hosts, so it must not change for an
-/// existing schedule: that would plan an update.
+/// An upper bound for the days between two runs, from 1 to 366. It is written to hosts, so it must
+/// not change for an existing schedule: that would plan an update.
 pub(super) fn interval_bound_days(calendar: &str) -> u32 {
     let bound_s = estimate_s(calendar).unwrap_or(i64::MAX);
     let days = bound_s.max(interval_s(calendar)) / DAY_S;
@@ -132,9 +139,7 @@ fn estimate_s(calendar: &str) -> Option<i64> {
         return Some(i64::from(count) * unit);
     }
     let is_name = |word: &str| word.starts_with(|letter: char| letter.is_ascii_alphabetic());
-    let date = calendar
-        .split(' ')
-        .find(|word| !is_name(word) && word.contains(['-', '~']));
+    let date = calendar.split(' ').find(|word| !is_name(word) && word.contains(['-', '~']));
     match (is_name(calendar), date) {
         (false, None | Some("*-*-*")) => Some(DAY_S),
         (true, None | Some("*-*-*")) => Some(7 * DAY_S),
@@ -178,18 +183,9 @@ mod tests {
         ] {
             assert_eq!(of(text).as_deref(), Some(calendar), "{text}");
         }
-        for text in [
-            "",
-            "0s",
-            "45m",
-            "30s",
-            "7h",
-            "often",
-            "*:0\nExecStart=x",
-            "48h",
-            "0 3 * * *",
-            "25:00",
-        ] {
+        for text in
+            ["", "0s", "45m", "30s", "7h", "often", "*:0\nExecStart=x", "48h", "0 3 * * *", "25:00"]
+        {
             assert_eq!(of(text), None, "{text}");
         }
     }

@@ -37,10 +37,7 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Install { node } => {
-                write!(
-                    formatter,
-                    "install the backup job and its timer on node {node}"
-                )
+                write!(formatter, "install the backup job and its timer on node {node}")
             }
             Self::TakeBackup { node } => write!(formatter, "take a backup on node {node}"),
             Self::SaveDelta { node } => write!(formatter, "save a recovery point on node {node}"),

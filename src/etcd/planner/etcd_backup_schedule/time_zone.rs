@@ -72,8 +72,7 @@ mod tests {
             ..FileFact::default()
         };
         let facts = [FileFact::default(), link];
-        host.files
-            .extend(observed_paths("Europe/Berlin").into_iter().zip(facts));
+        host.files.extend(observed_paths("Europe/Berlin").into_iter().zip(facts));
         assert!(!is_missing("Europe/Berlin", &host) && !is_missing("CEST", &host));
         assert!(is_missing("US/Eastern", &host) && is_missing("PST", &host));
     }

@@ -54,21 +54,31 @@ fn refuse(view: &View, problems: &mut Problems) {
             .error(
                 Config::REVOKE_ON_DESTROY,
                 "An existing certificate cannot become revocable",
-                "Its earlier certificates have unknown serial numbers, and their holders can renew \
-             them. Nothing was changed.",
+                "Its earlier certificates have unknown serial numbers, and their holders can \
+                 renew them. Nothing was changed.",
             )
             .hint(
-                "Create a second certificate with \
-             revoke_on_destroy, and switch the services to it.",
+                "Create a second certificate with revoke_on_destroy, and switch the services to \
+                 it.",
             );
     }
     let names = [(Common::NAME, before.name.as_str(), desired.name.as_str())].into_iter();
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
     for (attribute, old, new) in names.chain(paths).filter(|(_, old, new)| old != new) {
-        problems.error(attribute, format!("{attribute} cannot be changed"), format!("The plan would change it from \"{old}\" to \"{new}\", but services on the hosts \
-                 read the existing files. Nothing was changed.")).hint("Create a second \
-                 certificate, switch the services to it, and then destroy this one.");
+        problems
+            .error(
+                attribute,
+                format!("{attribute} cannot be changed"),
+                format!(
+                    "The plan would change it from \"{old}\" to \"{new}\", but services on the \
+                     hosts read the existing files. Nothing was changed."
+                ),
+            )
+            .hint(
+                "Create a second certificate, switch the services to it, and then destroy this \
+                 one.",
+            );
     }
 }
 
@@ -86,9 +96,8 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
                     "The file does not belong to this certificate. Nothing was changed.",
                 )
                 .hint(
-                    "Remove \
-                 the file, or choose a different path. Certificates of one cluster that share a \
-                 host each need their own ca_file, certificate_file and key_file.",
+                    "Remove the file, or choose a different path. Certificates of one cluster \
+                     that share a host each need their own ca_file, certificate_file and key_file.",
                 );
         }
     }
@@ -139,12 +148,7 @@ mod tests {
 
     #[test]
     fn a_healthy_certificate_passes_at_every_stage() {
-        for stage in [
-            Stage::PlanChange,
-            Stage::Change,
-            Stage::Read,
-            Stage::Removal,
-        ] {
+        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
             assert_eq!(summaries(stage, host(&desired())), Vec::<String>::new());
         }
         assert_eq!(summaries(Stage::Creation, bare()), Vec::<String>::new());
@@ -153,18 +157,11 @@ mod tests {
     #[test]
     fn rejects_directories_that_other_users_can_write_to() {
         let mut host = bare();
-        let directory = FileFact {
-            user: "kube".to_owned(),
-            mode: 0o755,
-            ..FileFact::default()
-        };
+        let directory = FileFact { user: "kube".to_owned(), mode: 0o755, ..FileFact::default() };
         host.files.insert("/etc/etcd-client".to_owned(), directory);
         let found = summaries(Stage::Creation, host);
         assert_eq!(found.len(), 3, "{found:?}");
-        assert_eq!(
-            found[0],
-            "/etc/etcd-client on 10.0.2.11 is writable by users other than root"
-        );
+        assert_eq!(found[0], "/etc/etcd-client on 10.0.2.11 is writable by users other than root");
     }
 
     #[test]
@@ -187,10 +184,7 @@ mod tests {
 
     #[test]
     fn only_a_new_certificate_can_be_revocable() {
-        let revocable = Desired {
-            is_revocable: true,
-            ..desired()
-        };
+        let revocable = Desired { is_revocable: true, ..desired() };
         let errors = |before: Desired, after: Desired| {
             let mut view = View::of(after, observation_of(host(&before)));
             view.before = Some(before);
@@ -203,19 +197,13 @@ mod tests {
     #[test]
     fn a_client_cannot_have_the_name_of_a_peer() {
         let mut config = config();
-        config.sans = ["0123456789abcdef.k8s.peer.ETCD.internal"]
-            .into_iter()
-            .collect();
+        config.sans = ["0123456789abcdef.k8s.peer.ETCD.internal"].into_iter().collect();
         assert_eq!(problems(&config)[0].summary, "Reserved name in sans");
     }
 
     #[test]
     fn an_external_ca_requires_a_common_name() {
-        let Desired {
-            cluster,
-            mut issuer,
-            ..
-        } = desired();
+        let Desired { cluster, mut issuer, .. } = desired();
         issuer.directory.clear();
         let (mut config, mut problems) = (config(), Problems::default());
         assert!(
@@ -229,13 +217,7 @@ mod tests {
             .is_some()
         );
         config.common_name = "".into();
-        assert_eq!(
-            Desired::read(&config, cluster, issuer, Roots::default(), &mut problems),
-            None
-        );
-        assert_eq!(
-            problems.0[0].summary,
-            "An external step-ca requires a common name"
-        );
+        assert_eq!(Desired::read(&config, cluster, issuer, Roots::default(), &mut problems), None);
+        assert_eq!(problems.0[0].summary, "An external step-ca requires a common name");
     }
 }

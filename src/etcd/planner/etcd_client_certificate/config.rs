@@ -14,23 +14,28 @@ use crate::{
 /// Default directory of the files.
 pub(super) const DIRECTORY: &str = "/etc/etcd-client/ssl";
 
-/// Manages a client certificate for an etcd cluster on each host that needs one, such as the hosts of Kubernetes
-/// API servers. Each private key is generated on its host and never leaves it. A systemd timer renews the
-/// certificate.
+/// Manages a client certificate for an etcd cluster on each host that needs one, such as the hosts
+/// of Kubernetes API servers. Each private key is generated on its host and never leaves it. A
+/// systemd timer renews the certificate.
 ///
 /// For a certificate that is needed only during a plan or an apply, use the [ephemeral
 /// resource](../ephemeral-resources/client_certificate.md).
 ///
-/// ~> **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the cluster still
-/// accepts a copy of them.
+/// ~> **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the
+/// cluster still accepts a copy of them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 #[allow(missing_docs, reason = "some descriptions are generated")]
 pub struct Config {
     #[tf(flatten = common())]
     pub common: Common,
-    #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
+    #[tf(
+        description = format!(
+            "The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"
+        )
+    )]
     pub cluster: Attr<ClusterHandle>,
-    /// System user that owns the private key. Set it to the user that the client runs as. Default: `root`.
+    /// System user that owns the private key. Set it to the user that the client runs as. Default:
+    /// `root`.
     #[tf(optional)]
     pub user: Attr<String>,
     /// Group that owns the private key. Default: the group with the same name as `user`.
@@ -41,42 +46,49 @@ pub struct Config {
     pub key_mode: Attr<String>,
     #[tf(optional, description = common_name::DESCRIPTION)]
     pub common_name: Attr<String>,
-    /// Additional DNS names and IP addresses (subject alternative names) for the certificate. The cluster does not
-    /// require any, and permits none if it has `http_gateway`.
+    /// Additional DNS names and IP addresses (subject alternative names) for the certificate. The
+    /// cluster does not require any, and permits none if it has `http_gateway`.
     #[tf(optional)]
     pub sans: List<String>,
-    /// Lifetime of the certificates, from `1h` to `26280h`. They are renewed after two thirds of their lifetime.
-    /// Default: `17520h` (two years).
+    /// Lifetime of the certificates, from `1h` to `26280h`. They are renewed after two thirds of
+    /// their lifetime. Default: `17520h` (two years).
     #[tf(optional)]
     pub certificate_lifetime: Attr<String>,
-    /// Whether systemd timers on the hosts renew the certificates. If `false`, the plan lists the certificates that are
-    /// due and the apply renews them. Default: `true`, unless `revoke_on_destroy` is set.
+    /// Whether systemd timers on the hosts renew the certificates. If `false`, the plan lists the
+    /// certificates that are due and the apply renews them. Default: `true`, unless
+    /// `revoke_on_destroy` is set.
     #[tf(optional)]
     pub renewal_timers: Attr<bool>,
-    /// Arbitrary string, such as a date. Changing it reissues the certificates with the same private keys.
+    /// Arbitrary string, such as a date. Changing it reissues the certificates with the same
+    /// private keys.
     #[tf(optional)]
     pub renew_trigger: Attr<String>,
     #[tf(optional, description = revocation::describe(
-        "It can be enabled only at creation, and replaces the renewal timers with renewal by apply. "
+        "It can be enabled only at creation, and replaces the renewal timers with renewal by \
+         apply. "
     ))]
     pub revoke_on_destroy: Attr<bool>,
-    /// PEM-encoded root certificates to write to `ca_file`. Set it to `etcd_cluster.<name>.trusted_roots` to keep the
-    /// client working during a [CA rotation](../guides/certificates.md). Default: the root of the cluster's CA.
+    /// PEM-encoded root certificates to write to `ca_file`. Set it to
+    /// `etcd_cluster.<name>.trusted_roots` to keep the client working during a [CA
+    /// rotation](../guides/certificates.md). Default: the root of the cluster's CA.
     #[tf(optional)]
     pub trusted_roots: List<String>,
-    /// Provisioner password, if the cluster uses an [external step-ca](../guides/own-ca.md#use-an-external-step-ca). It is needed whenever
-    /// an apply issues certificates, and is never stored.
+    /// Provisioner password, if the cluster uses an [external
+    /// step-ca](../guides/own-ca.md#use-an-external-step-ca). It is needed whenever an apply issues
+    /// certificates, and is never stored.
     #[tf(optional, write_only)]
     pub issuer_password: Attr<String>,
-    #[tf(optional, computed, description = describe_path("the trusted root certificates", "ca.crt"))]
+    #[tf(
+        optional, computed, description = describe_path("the trusted root certificates", "ca.crt")
+    )]
     pub ca_file: Attr<String>,
     #[tf(optional, computed, description = describe_path("the certificate", "client.crt"))]
     pub certificate_file: Attr<String>,
     #[tf(optional, computed, description = describe_path("the private key", "client.key"))]
     pub key_file: Attr<String>,
-    /// The systemd service to reload after each renewal. A service that cannot reload is restarted. kube-apiserver does
-    /// not need this, because it rereads the certificate for each connection, but it must be restarted when the roots
-    /// in `ca_file` change.
+    /// The systemd service to reload after each renewal. A service that cannot reload is restarted.
+    /// kube-apiserver does not need this, because it rereads the certificate for each connection,
+    /// but it must be restarted when the roots in `ca_file` change.
     #[tf(optional)]
     pub reload_unit: Attr<String>,
     /// The command-line flags that connect a kube-apiserver on these hosts to the cluster.
@@ -87,8 +99,8 @@ pub struct Config {
 fn common() -> Block {
     Common::described(Descriptions {
         noun: "certificate",
-        name: "Name of the certificate, unique on its hosts: 1 to 40 lowercase letters, digits and \
-               hyphens. Cannot be changed.",
+        name: "Name of the certificate, unique on its hosts: 1 to 40 lowercase letters, digits \
+               and hyphens. Cannot be changed.",
         nodes: &describe_nodes(
             "The hosts that get a certificate, by node key. A key has 1 to 16 lowercase letters \
              and digits, and is independent of the cluster's node keys. Default: the cluster's \
@@ -96,8 +108,8 @@ fn common() -> Block {
             &[IDENTIFYING_ADDRESS, MACHINE],
         ),
         inherits_nodes: true,
-        delete_data: "Has no effect on this resource: a destroy always deletes the certificate, its private \
-                      key and its renewal timer, and never touches the cluster's data.",
+        delete_data: "Has no effect on this resource: a destroy always deletes the certificate, \
+                      its private key and its renewal timer, and never touches the cluster's data.",
     })
 }
 
@@ -139,11 +151,7 @@ impl Config {
             Some(cluster) => default_paths(cluster).map(Attr::Known),
             None => std::array::from_fn(|_| Attr::unknown()),
         };
-        let planned = [
-            &mut self.ca_file,
-            &mut self.certificate_file,
-            &mut self.key_file,
-        ];
+        let planned = [&mut self.ca_file, &mut self.certificate_file, &mut self.key_file];
         for ((path, default), (_, given)) in planned.into_iter().zip(defaults).zip(config.paths()) {
             if given.is_null() && path.known().is_none() {
                 *path = default;
@@ -154,9 +162,7 @@ impl Config {
     /// Sets the flags that connect a kube-apiserver to the cluster.
     pub fn set_apiserver_flags(&mut self) {
         let members = self.cluster.member(|cluster| &cluster.members);
-        let urls = members
-            .entries()
-            .filter_map(|(_, member)| member.client_url.as_deref());
+        let urls = members.entries().filter_map(|(_, member)| member.client_url.as_deref());
         let flags = [
             ("servers", urls.collect::<Vec<_>>().join(",")),
             ("cafile", self.ca_file.or_default()),
@@ -182,9 +188,9 @@ impl Config {
             problems.warning(
                 Self::CLUSTER,
                 "The cluster sets trusted_roots, but this client certificate does not",
-                "When the cluster's issuer changes, this client will reject the members until it has \
-                 loaded the new root. Set trusted_roots = etcd_cluster.NAME.trusted_roots on this \
-                 resource.",
+                "When the cluster's issuer changes, this client will reject the members until it \
+                 has loaded the new root. Set trusted_roots = etcd_cluster.NAME.trusted_roots on \
+                 this resource.",
             );
         }
         // The cluster's name constraints would reject the names (ADR 21).
@@ -192,8 +198,9 @@ impl Config {
             problems.error(
                 Self::SANS,
                 "sans cannot be used with http_gateway",
-                "Members with the HTTP gateway reject a certificate that has additional names. Remove sans. \
-                 If this certificate is in use, apply that before you set http_gateway on the cluster.",
+                "Members with the HTTP gateway reject a certificate that has additional names. \
+                 Remove sans. If this certificate is in use, apply that before you set \
+                 http_gateway on the cluster.",
             );
         }
         problems

@@ -78,12 +78,8 @@ pub struct Desired {
 }
 
 /// The modes that restrict a key to its owner and group.
-const KEY_MODES: [(&str, u32); 4] = [
-    ("0400", 0o400),
-    ("0440", 0o440),
-    ("0600", 0o600),
-    ("0640", 0o640),
-];
+const KEY_MODES: [(&str, u32); 4] =
+    [("0400", 0o400), ("0440", 0o440), ("0600", 0o600), ("0640", 0o640)];
 
 impl Desired {
     /// Validates a configuration and collects its problems.
@@ -180,7 +176,7 @@ fn check_sans(config: &Config, problems: &mut Problems) {
             "Reserved name in sans",
             format!(
                 "{san} would let this host impersonate a member, a CA, or a client of another \
-                     cluster."
+                 cluster."
             ),
         );
     }
@@ -191,11 +187,7 @@ fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> 
     let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
     if is_revocable && issuer.is_external() {
         let summary = "revoke_on_destroy requires an etcd_step_ca";
-        problems.error(
-            Config::REVOKE_ON_DESTROY,
-            summary,
-            format!("The external {why}"),
-        );
+        problems.error(Config::REVOKE_ON_DESTROY, summary, format!("The external {why}"));
     }
     if is_revocable && config.renewal_timers.is_true() {
         problems.error(
@@ -291,10 +283,7 @@ mod tests {
             config.revoke_on_destroy = true.into();
             config.renewal_timers = true.into();
         });
-        assert_eq!(
-            found,
-            ["A revocable certificate cannot have renewal timers"]
-        );
+        assert_eq!(found, ["A revocable certificate cannot have renewal timers"]);
     }
 
     #[test]

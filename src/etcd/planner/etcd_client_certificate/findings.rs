@@ -21,20 +21,14 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         let step = Step::Install { node: node.clone() };
         found.push(Finding { cause, step });
     };
-    let has_unwanted = unwanted(desired)
-        .iter()
-        .any(|path| host.files.contains_key(path));
+    let has_unwanted = unwanted(desired).iter().any(|path| host.files.contains_key(path));
     if !is_recorded(desired, host) || has_unwanted || desired.issuer.has_moved(host) {
         install(Cause::Pending);
     }
     for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
         install(cause);
     }
-    for path in [
-        desired.issuer.root_path(),
-        desired.issuer.file_path(),
-        desired.ca_file.clone(),
-    ] {
+    for path in [desired.issuer.root_path(), desired.issuer.file_path(), desired.ca_file.clone()] {
         match host.files.get(&path) {
             None => install(Cause::Drift(format!("{path} is missing"))),
             Some(file) if file.is_edited() => install(Cause::Drift(format!("{path} was edited"))),
@@ -50,9 +44,7 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         }
     } else if root.is_none_or(|root| Some(&root.fingerprint) != expected) {
         let (path, ca) = (&desired.ca_file, &desired.issuer.name);
-        install(Cause::Drift(format!(
-            "{path} is not the root certificate of CA {ca}"
-        )));
+        install(Cause::Drift(format!("{path} is not the root certificate of CA {ca}")));
     } else if hash(&desired.ca_file) != hash(&desired.issuer.root_path()) {
         // The file still has roots from an earlier `trusted_roots` after the issuer's root.
         install(Cause::Pending);
@@ -61,11 +53,7 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         let step = Step::Issue { node: node.clone() };
         found.push(Finding { cause, step });
     }
-    if host
-        .journal
-        .as_ref()
-        .is_some_and(|entry| entry.id == desired.id)
-    {
+    if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
         let (cause, step) = (Cause::Pending, Step::ClaimCreation { node });
         found.push(Finding { cause, step });
     }
@@ -101,9 +89,7 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
 fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let (path, key) = (&desired.certificate_file, &desired.key_file);
     let Some(fact) = fact(desired, host) else {
-        return Some(Cause::Drift(format!(
-            "{path} is missing or is not a valid certificate"
-        )));
+        return Some(Cause::Drift(format!("{path} is missing or is not a valid certificate")));
     };
     let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);

@@ -64,10 +64,7 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
         host.files.insert(rendered.path, written(&rendered.content));
     }
     let paths = desired.paths().map(|(_, path)| path.to_owned());
-    for path in paths
-        .into_iter()
-        .chain([desired.issuer.root_path(), desired.issuer.file_path()])
-    {
+    for path in paths.into_iter().chain([desired.issuer.root_path(), desired.issuer.file_path()]) {
         host.files.insert(path, written("it"));
     }
     for unit in units(desired) {
@@ -90,21 +87,11 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
         key_user: desired.user.clone(),
         ..CertificateFact::default()
     };
-    host.certificates = [
-        (desired.ca_file.clone(), root),
-        (desired.certificate_file.clone(), certificate),
-    ]
-    .into();
-    let manifest = Manifest {
-        format: 1,
-        id: desired.id.clone(),
-        node: key("1"),
-        record: String::new(),
-    };
-    host.owner = Some(OwnerFact {
-        id: desired.id.clone(),
-        manifest: manifest.to_json(),
-    });
+    host.certificates =
+        [(desired.ca_file.clone(), root), (desired.certificate_file.clone(), certificate)].into();
+    let manifest =
+        Manifest { format: 1, id: desired.id.clone(), node: key("1"), record: String::new() };
+    host.owner = Some(OwnerFact { id: desired.id.clone(), manifest: manifest.to_json() });
     host
 }
 

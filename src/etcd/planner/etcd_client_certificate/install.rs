@@ -13,23 +13,14 @@ use crate::{
 };
 
 /// The root-owned directories for client certificates and their renewal.
-pub(super) const DIRECTORIES: [&str; 5] = [
-    "/etc/etcd",
-    names::TLS,
-    "/etc/etcd/issuers",
-    "/etc/etcd-client",
-    DIRECTORY,
-];
+pub(super) const DIRECTORIES: [&str; 5] =
+    ["/etc/etcd", names::TLS, "/etc/etcd/issuers", "/etc/etcd-client", DIRECTORY];
 
 /// The certificate's subject.
 pub fn subject(desired: &Desired) -> Subject {
     let sans = std::iter::once(&desired.cluster.client_name).chain(&desired.sans);
     let (dns_names, ip_addresses) = split_sans(sans.cloned());
-    Subject {
-        common_name: desired.common_name.clone(),
-        dns_names,
-        ip_addresses,
-    }
+    Subject { common_name: desired.common_name.clone(), dns_names, ip_addresses }
 }
 
 /// The units to enable and start: the renewal timer, and the path unit that reloads `reload_unit`.
@@ -92,24 +83,14 @@ pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
 fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
     let stem = reload_stem(desired);
     let service = format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=Let {unit} read its new client certificate of etcd\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         ExecStart=/bin/systemctl try-reload-or-restart {unit}\n"
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Let {unit} read its new \
+         client certificate of etcd\n\n[Service]\nType=oneshot\nExecStart=/bin/systemctl \
+         try-reload-or-restart {unit}\n"
     );
     let path = format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=Look for a new client certificate of etcd for {unit}\n\
-         \n\
-         [Path]\n\
-         PathChanged={}\n\
-         \n\
-         [Install]\n\
-         WantedBy=multi-user.target\n",
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Look for a new client \
+         certificate of etcd for \
+         {unit}\n\n[Path]\nPathChanged={}\n\n[Install]\nWantedBy=multi-user.target\n",
         desired.certificate_file
     );
     [
@@ -121,18 +102,13 @@ fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
 /// Everything to install other than the certificate and key, in order. `root` is the CA's root
 /// certificate.
 pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
-    let directories = DIRECTORIES.map(|path| Item::SharedDirectory {
-        path: path.to_owned(),
-        mode: PUBLIC,
-    });
+    let directories =
+        DIRECTORIES.map(|path| Item::SharedDirectory { path: path.to_owned(), mode: PUBLIC });
     let mut items = directories.to_vec();
     items.extend(desired.issuer.items(root));
     items.push(Item::File(RenderedFile::public(
         desired.ca_file.clone(),
-        desired
-            .trusted_roots
-            .bundle()
-            .unwrap_or_else(|| root.to_owned()),
+        desired.trusted_roots.bundle().unwrap_or_else(|| root.to_owned()),
     )));
     items.push(Item::TimerHelper);
     items.extend(files(desired).into_iter().map(Item::File));
@@ -145,12 +121,8 @@ pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
 pub fn observed_paths(desired: &Desired) -> Vec<String> {
     let own = desired.paths().map(|(_, path)| path);
     let above = own.into_iter().flat_map(parents);
-    let mut paths: Vec<String> = DIRECTORIES
-        .into_iter()
-        .chain(own)
-        .chain(above)
-        .map(str::to_owned)
-        .collect();
+    let mut paths: Vec<String> =
+        DIRECTORIES.into_iter().chain(own).chain(above).map(str::to_owned).collect();
     paths.extend([desired.issuer.root_path(), desired.issuer.file_path()]);
     paths.extend(files(desired).into_iter().map(|file| file.path));
     paths.extend(unwanted(desired));

@@ -22,21 +22,16 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
 pub fn renewing(view: &View) -> Desired {
     let mut desired = view.desired.clone();
     let before = view.before.as_ref().map(|before| &before.renew_trigger);
-    let was_revocable = view
-        .before
-        .as_ref()
-        .is_some_and(|before| before.is_revocable);
+    let was_revocable = view.before.as_ref().is_some_and(|before| before.is_revocable);
     if (desired.renew_trigger.is_some()
         && before.is_some_and(|before| *before != desired.renew_trigger))
         // Timers cannot renew a revocable certificate.
         || (was_revocable && !desired.is_revocable)
     {
-        let present = desired.nodes.keys().filter_map(|key| {
-            view.observed
-                .host(key)?
-                .certificates
-                .get(&desired.certificate_file)
-        });
+        let present = desired
+            .nodes
+            .keys()
+            .filter_map(|key| view.observed.host(key)?.certificates.get(&desired.certificate_file));
         desired.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
     }
     desired
@@ -46,21 +41,14 @@ pub fn renewing(view: &View) -> Desired {
 /// roots need an explicit reload.
 pub fn reloaded(view: &View) -> Option<&str> {
     let has_other_roots = view.before.as_ref()?.trusted_roots != view.desired.trusted_roots;
-    view.desired
-        .reload_unit
-        .as_deref()
-        .filter(|_| has_other_roots)
+    view.desired.reload_unit.as_deref().filter(|_| has_other_roots)
 }
 
 /// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let nodes = desired.nodes.keys().map(|key| {
         let (label, cluster) = (desired.label(key), &desired.cluster.name);
-        let with = if desired.has_timers {
-            "with"
-        } else {
-            "without"
-        };
+        let with = if desired.has_timers { "with" } else { "without" };
         format!(
             "issue a client certificate for cluster {cluster} on {label}, {with} a renewal timer"
         )
@@ -100,11 +88,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         let hosts = unobserved.join(", ");
         parts.push(format!("the certificate could not be checked on {hosts}"));
     }
-    if parts.is_empty() {
-        "ready".to_owned()
-    } else {
-        parts.join("; ")
-    }
+    if parts.is_empty() { "ready".to_owned() } else { parts.join("; ") }
 }
 
 #[cfg(test)]
@@ -168,10 +152,7 @@ mod tests {
             write the root certificate and the renewal units on node 1
             ready"#]]
         .assert_eq(&steps(|host| {
-            let timer = host
-                .units
-                .get_mut("etcd-client-apiserver-renew.timer")
-                .expect("it");
+            let timer = host.units.get_mut("etcd-client-apiserver-renew.timer").expect("it");
             "inactive".clone_into(&mut timer.active_state);
         }));
     }
@@ -191,10 +172,7 @@ mod tests {
     fn reissues_the_certificate_for_another_common_name() {
         let observed = observation_of(host(&desired()));
         for name in ["patroni", ""] {
-            let desired = Desired {
-                common_name: name.to_owned(),
-                ..desired()
-            };
+            let desired = Desired { common_name: name.to_owned(), ..desired() };
             let (steps, _) = plan(&desired, &observed);
             assert!(matches!(steps[..], [Step::Issue { .. }]), "{steps:?}");
             assert_eq!(plan(&desired, &observation_of(host(&desired))).0, []);
@@ -206,25 +184,16 @@ mod tests {
         let report = steps(|host| {
             host.files.get_mut(&desired().key_file).expect("it").group = "users".to_owned();
         });
-        assert!(
-            report.contains("has group users, expected root\nissue"),
-            "{report}"
-        );
+        assert!(report.contains("has group users, expected root\nissue"), "{report}");
         for path in [desired().ca_file, desired().issuer.file_path()] {
             let report = steps(|host| host.files.get_mut(&path).expect("it").sha256.clear());
-            assert!(
-                report.contains(&format!("{path} was edited\nwrite")),
-                "{report}"
-            );
+            assert!(report.contains(&format!("{path} was edited\nwrite")), "{report}");
         }
     }
 
     #[test]
     fn a_reload_unit_that_is_unset_is_removed() {
-        let before = Desired {
-            reload_unit: Some("haproxy.service".to_owned()),
-            ..desired()
-        };
+        let before = Desired { reload_unit: Some("haproxy.service".to_owned()), ..desired() };
         let (steps, _) = plan(&desired(), &observation_of(host(&before)));
         assert!(matches!(steps[..], [Step::Install { .. }]), "{steps:?}");
     }
@@ -233,9 +202,7 @@ mod tests {
     fn an_added_node_is_announced_and_recorded_on_all_hosts() {
         let (before, mut changed) = (desired(), desired());
         let node = before.nodes.values().next().expect("a node").clone();
-        changed
-            .nodes
-            .insert(NodeKey::parse("2").expect("a key"), node);
+        changed.nodes.insert(NodeKey::parse("2").expect("a key"), node);
         changed.record = "two nodes".to_owned();
         let mut view = View::of(changed.succeeding(&before), observation_of(host(&before)));
         view.before = Some(before);

@@ -47,17 +47,11 @@ impl OnHosts for Desired {
     }
 
     fn succeeding(self, before: &Self) -> Self {
-        Self {
-            is_changed: before.is_other(&self),
-            ..self
-        }
+        Self { is_changed: before.is_other(&self), ..self }
     }
 
     fn creation_fingerprint(&self) -> String {
-        let nodes = self
-            .nodes
-            .iter()
-            .map(|(key, node)| format!("{key}={}", node.host));
+        let nodes = self.nodes.iter().map(|(key, node)| format!("{key}={}", node.host));
         let nodes: Vec<String> = nodes.collect();
         let paths = self.paths().map(|(_, path)| path);
         // A renewable certificate of an unfinished creation must not be kept as a revocable one.
@@ -67,12 +61,7 @@ impl OnHosts for Desired {
     }
 
     fn settings(&self) -> Self {
-        Self {
-            id: String::new(),
-            record: String::new(),
-            is_changed: false,
-            ..self.clone()
-        }
+        Self { id: String::new(), record: String::new(), is_changed: false, ..self.clone() }
     }
 
     fn announce_creation(&self) -> Vec<String> {

@@ -31,10 +31,7 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Install { node } => {
-                write!(
-                    formatter,
-                    "write the root certificate and the renewal units on node {node}"
-                )
+                write!(formatter, "write the root certificate and the renewal units on node {node}")
             }
             Self::Issue { node } => {
                 write!(formatter, "issue the client certificate on node {node}")

@@ -23,17 +23,11 @@ pub struct Location {
 
 impl Location {
     pub(crate) fn of(desired: &Desired, key: &NodeKey) -> Self {
-        Self {
-            key: key.clone(),
-            host: desired.nodes[key].host.clone(),
-        }
+        Self { key: key.clone(), host: desired.nodes[key].host.clone() }
     }
 
     pub(crate) fn of_former(former: &Former) -> Self {
-        Self {
-            key: former.key.clone(),
-            host: former.host.clone(),
-        }
+        Self { key: former.key.clone(), host: former.host.clone() }
     }
 }
 
@@ -43,9 +37,11 @@ impl fmt::Display for Location {
     }
 }
 
-/// Why a step cannot run now. Code matches on the variant; the strings in a variant are only for its message.
+/// Why a step cannot run now. Code matches on the variant; the strings in a variant are only for
+/// its message.
 ///
-/// A refresh compares whole plans (`steady::is_same`), so a blocker carries nothing that its message does not show.
+/// A refresh compares whole plans (`steady::is_same`), so a blocker carries nothing that its
+/// message does not show.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Blocker {
@@ -56,20 +52,20 @@ pub enum Blocker {
     #[error("{node} is on the wrong machine: {why}")]
     WrongMachine { node: Location, why: Misplaced },
     #[error(
-        "{}.{} Stop and disable that service (`systemctl disable --now`), keep configuration management from \
-         restoring it, and apply again",
+        "{}.{} Stop and disable that service (`systemctl disable --now`), keep configuration \
+         management from restoring it, and apply again",
         conflicts.join("; "),
-        if *is_listening { " Writes that it has accepted are not in the cluster: save those that you need." } else { "" }
+        if *is_listening {
+            " Writes that it has accepted are not in the cluster: save those that you need."
+        } else { "" }
     )]
-    PortConflict {
-        conflicts: Vec<String>,
-        is_listening: bool,
-    },
+    PortConflict { conflicts: Vec<String>, is_listening: bool },
     #[error("{0}")]
     SplitBrain(Box<Split>),
     #[error(
-        "{node} has no quorum without {voter}, which was added manually and never started. Add a `restore` block with from = \
-         \"member:{}\" and a new trigger, and apply. The member keeps its data", node.key
+        "{node} has no quorum without {voter}, which was added manually and never started. Add a \
+         `restore` block with from = \"member:{}\" and a new trigger, and apply. The member keeps \
+         its data", node.key
     )]
     UnstartedVoter { node: Location, voter: String },
     #[error("{}; {}", ports.join("; "), hint.trim_end_matches('.'))]
@@ -119,14 +115,11 @@ pub enum Blocker {
     #[error("refusing to force a new cluster: the cluster has quorum. Remove the `restore` block")]
     ForceNewClusterWithQuorum,
     #[error(
-        "{} may come back with data and form a quorum with {source_member}. Bring them back, or list \
-         the nodes whose hosts are permanently lost in `restore.gone_nodes`",
+        "{} may come back with data and form a quorum with {source_member}. Bring them back, or \
+         list the nodes whose hosts are permanently lost in `restore.gone_nodes`",
         list(returning)
     )]
-    MembersMayReturn {
-        source_member: Location,
-        returning: Vec<Location>,
-    },
+    MembersMayReturn { source_member: Location, returning: Vec<Location> },
 
     #[error("the old cluster cannot be joined: {why}")]
     CannotMigrate { why: String },
@@ -141,17 +134,13 @@ pub enum Blocker {
     RemovalAwaitsJoin { node: Location, successor: Location },
     #[error("the address of {node} cannot be changed: {why}")]
     CannotUpdatePeerUrl { node: Location, why: Obstacle },
-    #[error("{} cannot become healthy yet: {with_data} of {} members are known to have their data, and \
-         quorum requires {}", list(nodes), quorum.voters(), quorum.size())]
-    TooFewWithData {
-        nodes: Vec<Location>,
-        with_data: usize,
-        quorum: Quorum,
-    },
+    #[error("{} cannot become healthy yet: {with_data} of {} members are known to have their data, \
+             and quorum requires {}", list(nodes), quorum.voters(), quorum.size())]
+    TooFewWithData { nodes: Vec<Location>, with_data: usize, quorum: Quorum },
     #[error(
-        "{node} does not trust the new CA until it restarts, but the others have no quorum without \
-         it. Run `systemctl stop {unit}` on its host and apply again, which starts it with the new \
-         CA. The cluster is unavailable meanwhile"
+        "{node} does not trust the new CA until it restarts, but the others have no quorum \
+         without it. Run `systemctl stop {unit}` on its host and apply again, which starts it \
+         with the new CA. The cluster is unavailable meanwhile"
     )]
     MissedRotation { node: Location, unit: String },
     #[error("{node} cannot join: {why}")]
@@ -189,7 +178,8 @@ pub enum Blocker {
     NeedsApply { node: Location, why: Obstacle },
 
     #[error(
-        "not all members are known to trust both CAs, which is required before certificates are reissued"
+        "not all members are known to trust both CAs, which is required before certificates are \
+         reissued"
     )]
     BothRootsNotTrusted,
     #[error(
@@ -201,10 +191,7 @@ pub enum Blocker {
         "the cluster changed since the plan, which announced \"{announced}\": it now tolerates \
          fewer failures ({status}). Repair the cluster, or plan and apply again"
     )]
-    LessToleranceThanAnnounced {
-        announced: Box<Step>,
-        status: String,
-    },
+    LessToleranceThanAnnounced { announced: Box<Step>, status: String },
 }
 
 fn list(nodes: &[Location]) -> String {
@@ -231,38 +218,36 @@ pub enum Obstacle {
     Diagnosed(String),
 
     #[error(
-        "the member list contains {member}, which is not a node of this cluster; if you do not need \
-         it, remove it with `etcdctl member remove {id:x}`"
+        "the member list contains {member}, which is not a node of this cluster; if you do not \
+         need it, remove it with `etcdctl member remove {id:x}`"
     )]
     UnmanagedMember { member: String, id: u64 },
     #[error(
-        "{0} is a learner on a host that was not observed, and etcd allows only one learner at a time"
+        "{0} is a learner on a host that was not observed, and etcd allows only one learner at a \
+         time"
     )]
     UnobservedLearner(Location),
     #[error("moving data requires at least {0} members")]
     TooFewToMove(usize),
 
     #[error(
-        "no member with quorum returned the member list ({status}). The quorum counts both old and \
-         new members, so start those that are down"
+        "no member with quorum returned the member list ({status}). The quorum counts both old \
+         and new members, so start those that are down"
     )]
     NoJointQuorum { status: String },
     #[error("not all nodes have joined, so the clients cannot have moved")]
     NotJoined,
     #[error("{needed} of the {nodes} new members must be healthy voters ({status})")]
-    TooFewNewMembers {
-        needed: usize,
-        nodes: usize,
-        status: String,
-    },
+    TooFewNewMembers { needed: usize, nodes: usize, status: String },
     #[error(
-        "{healthy} of the {} old members are healthy, and on their own they need {}. Repair them first",
+        "{healthy} of the {} old members are healthy, and on their own they need {}. Repair them \
+         first",
         quorum.voters(), quorum.size()
     )]
     TooFewOldMembers { healthy: usize, quorum: Quorum },
     #[error(
-        "the member list has fewer old members than join_endpoints has URLs, so their removal \
-         is in progress. Set clients_moved = true and apply to finish the migration. If you removed \
+        "the member list has fewer old members than join_endpoints has URLs, so their removal is \
+         in progress. Set clients_moved = true and apply to finish the migration. If you removed \
          an old member yourself, remove its URL from join_endpoints and apply"
     )]
     RemovalStarted,
@@ -302,8 +287,9 @@ pub enum Misplaced {
     #[error("it has the machine id of the node's previous machine, but not its member")]
     PreviousId,
     #[error(
-        "its machine id is {id}, but the node's machine had {known}, and the host has no record of this node (a \
-         reinstalled machine is accepted once a refresh has observed it under the node's previous host name)"
+        "its machine id is {id}, but the node's machine had {known}, and the host has no record \
+         of this node (a reinstalled machine is accepted once a refresh has observed it under the \
+         node's previous host name)"
     )]
     OtherId { id: String, known: String },
     #[error("it has {0}")]
@@ -314,20 +300,24 @@ pub enum Misplaced {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Split {
-    #[error("{} serves as a separate cluster from {}, and both accept writes. {}", serving.node, list(others), choose(serving))]
-    BothServe {
-        serving: Discard,
-        others: Vec<Location>,
-    },
     #[error(
-        "{} serves as a separate cluster from {other}, which is waiting for quorum and may have newer writes. {}",
+        "{} serves as a separate cluster from {}, and both accept writes. {}",
+        serving.node,
+        list(others),
+        choose(serving)
+    )]
+    BothServe { serving: Discard, others: Vec<Location> },
+    #[error(
+        "{} serves as a separate cluster from {other}, which is waiting for quorum and may have \
+         newer writes. {}",
         serving.node, choose(serving)
     )]
     Outnumbered { serving: Discard, other: Location },
     #[error(
-        "split brain: {} serves as a separate cluster with {voters} of {members} members, and its member list excludes {}, whose data \
-         may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
-         To keep the serving side, start with {first}. To discard it, start with {serving}",
+        "split brain: {} serves as a separate cluster with {voters} of {members} members, and its \
+         member list excludes {}, whose data may have newer writes. Decide which side to keep, \
+         move the data of every member of the other side aside, and apply. To keep the serving \
+         side, start with {first}. To discard it, start with {serving}",
         serving.node, list(excluded)
     )]
     ExcludedMajority {
@@ -338,9 +328,10 @@ pub enum Split {
         first: Discard,
     },
     #[error(
-        "split brain: {} is down and has force-new-cluster in {path}, so it may start as a separate cluster. To discard its \
-         data, run {forced} and apply. To keep only its data, move the data of all other members aside and apply. If it never \
-         started with that option, remove the line and apply",
+        "split brain: {} is down and has force-new-cluster in {path}, so it may start as a \
+         separate cluster. To discard its data, run {forced} and apply. To keep only its data, \
+         move the data of all other members aside and apply. If it never started with that option, \
+         remove the line and apply",
         forced.node
     )]
     ForcedAndStopped { forced: Discard, path: String },
@@ -356,8 +347,8 @@ pub struct Discard {
 
 fn choose(side: &Discard) -> String {
     format!(
-        "Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard \
-         the data of node {}, run {side}",
+        "Decide which side's data to keep, move the other side's data aside, and apply to rejoin \
+         its members. To discard the data of node {}, run {side}",
         side.node.key
     )
 }
@@ -367,8 +358,8 @@ fn choose(side: &Discard) -> String {
 pub enum Unsafe {
     /// The other members are not a quorum.
     #[error(
-        "the cluster would lose quorum without {node}: it needs {needed} healthy members and would \
-         have {healthy} ({reasons})"
+        "the cluster would lose quorum without {node}: it needs {needed} healthy members and \
+         would have {healthy} ({reasons})"
     )]
     NoQuorum {
         /// The member that would be disrupted.
@@ -398,14 +389,13 @@ pub enum Unsafe {
     },
     /// A member has raised the CORRUPT alarm.
     #[error(
-        "a member reports corrupt data, and no other member may be disrupted until that is resolved"
+        "a member reports corrupt data, and no other member may be disrupted until that is \
+         resolved"
     )]
     Corrupt,
 }
 
 /// Optional sentences to append to a blocker, which has no final full stop.
 fn sentences_after(sentences: Option<&str>) -> String {
-    sentences.map_or_else(String::new, |text| {
-        format!(". {}", text.trim_end_matches('.'))
-    })
+    sentences.map_or_else(String::new, |text| format!(". {}", text.trim_end_matches('.')))
 }

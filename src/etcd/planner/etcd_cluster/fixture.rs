@@ -54,11 +54,7 @@ pub(crate) const NOW_MS: i64 = CREATED_MS + 3_600_000;
 /// `k8s` on `members` hosts, 10.0.1.11 and so on.
 pub(crate) fn config(members: usize) -> Config {
     Config {
-        common: Common {
-            name: "k8s".into(),
-            nodes: nodes(members).into(),
-            ..Common::default()
-        },
+        common: Common { name: "k8s".into(), nodes: nodes(members).into(), ..Common::default() },
         ..Config::default()
     }
 }
@@ -66,26 +62,16 @@ pub(crate) fn config(members: usize) -> Config {
 /// The diagnostics for a configuration.
 pub(crate) fn problems(config: &Config) -> Vec<Problem> {
     let mut problems = Problems::default();
-    let desired = Desired::read(
-        config,
-        issuer(),
-        Roots::default(),
-        &Archives::default(),
-        &mut problems,
-    );
+    let desired =
+        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut problems);
     assert_eq!(desired.is_none(), problems.has_errors());
     problems.0
 }
 
 pub(crate) fn read(config: &Config) -> Desired {
     let mut problems = Problems::default();
-    let desired = Desired::read(
-        config,
-        issuer(),
-        Roots::default(),
-        &Archives::default(),
-        &mut problems,
-    );
+    let desired =
+        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut problems);
     let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
     desired.id = "0123456789abcdef".to_owned();
     desired
@@ -122,10 +108,7 @@ fn directory(mode: u32, user: &str) -> FileFact {
 
 /// A directory of a member.
 fn service(user: &str) -> FileFact {
-    FileFact {
-        group: names::GROUP.to_owned(),
-        ..directory(0o700, user)
-    }
+    FileFact { group: names::GROUP.to_owned(), ..directory(0o700, user) }
 }
 
 fn unit(enabled: bool, executable: &str) -> UnitFact {
@@ -170,26 +153,15 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     let mut files: BTreeMap<String, FileFact> = files(desired, key, node, phase)
         .into_iter()
         .map(|rendered| {
-            let fact = file(
-                &rendered.content,
-                rendered.mode,
-                rendered.user,
-                rendered.group,
-            );
+            let fact = file(&rendered.content, rendered.mode, rendered.user, rendered.group);
             (rendered.path, fact)
         })
         .collect();
     let binaries = names::binaries(&desired.version);
     for name in ["etcd", "etcdctl", "etcdutl"] {
-        files.insert(
-            format!("{binaries}/{name}"),
-            file(name, 0o755, "root", "root"),
-        );
+        files.insert(format!("{binaries}/{name}"), file(name, 0o755, "root", "root"));
     }
-    files.insert(
-        format!("/opt/step/{}/step", version::STEP),
-        file("step", 0o755, "root", "root"),
-    );
+    files.insert(format!("/opt/step/{}/step", version::STEP), file("step", 0o755, "root", "root"));
     for path in [desired.issuer.root_path(), desired.issuer.file_path()] {
         let content = path.clone();
         files.insert(path, file(&content, 0o644, "root", "root"));
@@ -201,11 +173,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         files.insert(path, directory(0o755, "root"));
     }
     let (link, target) = desired.binary_link();
-    let link_fact = FileFact {
-        kind: FileKind::Link,
-        link_target: target,
-        ..FileFact::default()
-    };
+    let link_fact = FileFact { kind: FileKind::Link, link_target: target, ..FileFact::default() };
     files.insert(link, link_fact);
     let paths = desired.paths(key);
     for path in paths.directories().into_iter().chain(paths.contents()) {
@@ -280,10 +248,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
             linearizable: true,
             ..EtcdFact::default()
         }),
-        owner: Some(OwnerFact {
-            id: desired.id.clone(),
-            manifest: manifest.to_json(),
-        }),
+        owner: Some(OwnerFact { id: desired.id.clone(), manifest: manifest.to_json() }),
         users: vec![desired.user.clone()],
         timer_helper: Some(true),
         ..HostFacts::default()
@@ -369,19 +334,14 @@ pub(crate) fn crash_loop(observed: &mut Observed, node: &str) {
 
 /// The member is running but unresponsive.
 pub(crate) fn silence(observed: &mut Observed, node: &str) {
-    host_mut(observed, node).etcd = Some(EtcdFact {
-        error: "connection refused".to_owned(),
-        ..EtcdFact::default()
-    });
+    host_mut(observed, node).etcd =
+        Some(EtcdFact { error: "connection refused".to_owned(), ..EtcdFact::default() });
 }
 
 /// No member sees a quorum.
 pub(crate) fn without_quorum(observed: &mut Observed) {
     for fact in observed.hosts.values_mut() {
-        if let Fact::Known(HostFacts {
-            etcd: Some(etcd), ..
-        }) = fact
-        {
+        if let Fact::Known(HostFacts { etcd: Some(etcd), .. }) = fact {
             etcd.linearizable = false;
             etcd.leader_id = 0;
         }
@@ -400,9 +360,7 @@ pub(crate) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) 
 /// Changes the member list that every member returns.
 pub(crate) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFact>)) {
     for fact in observed.hosts.values_mut() {
-        if let Fact::Known(HostFacts {
-            etcd: Some(etcd), ..
-        }) = fact
+        if let Fact::Known(HostFacts { etcd: Some(etcd), .. }) = fact
             && etcd.reachable
         {
             change(&mut etcd.members);
@@ -453,7 +411,8 @@ pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'s
     }
 }
 
-/// The warnings of a refresh, with one line each for summary and detail. Asserts that there are no errors.
+/// The warnings of a refresh, with one line each for summary and detail. Asserts that there are no
+/// errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
     warnings(&ClusterState::new(desired, observed), &mut problems);

@@ -1,7 +1,7 @@
 //! The plan linter: safety rules that every wave must satisfy.
 //!
-//! The rules are stated a second time here, from the observed facts. The linter uses neither the phases nor their safety
-//! rules, so it catches a wrong rule as well as a forgotten check.
+//! The rules are stated a second time here, from the observed facts. The linter uses neither the
+//! phases nor their safety rules, so it catches a wrong rule as well as a forgotten check.
 
 mod availability;
 mod data;
@@ -33,23 +33,18 @@ pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
     let (evidence, wave) = (Evidence { desired, observed }, plan.wave());
     let disruptive = wave.iter().filter(|step| step.disrupts()).count();
     if disruptive > 0 && wave.len() > 1 {
-        violations.push(Violation(
-            "a disruptive step is not alone in its wave".to_owned(),
-        ));
+        violations.push(Violation("a disruptive step is not alone in its wave".to_owned()));
     }
     for step in &wave {
         // A cluster that another tool runs has had quorum, although no host has recorded that.
         let is_new = !observed.bootstrapped() && !matches!(step, Step::TakeOver { .. });
         if is_new && step.disrupts() {
-            violations.push(Violation(format!(
-                "{step}: the cluster has never had quorum"
-            )));
+            violations.push(Violation(format!("{step}: the cluster has never had quorum")));
         }
         let requested = desired.change.operation;
         if requested.is_some_and(|requested| !operation::is_part_of(requested, step)) {
-            violations.push(Violation(format!(
-                "{step}: it is not part of the requested operation"
-            )));
+            violations
+                .push(Violation(format!("{step}: it is not part of the requested operation")));
         }
         if let Some(why) = broken_rule(evidence, step) {
             violations.push(Violation(format!("{step}: {why}")));
@@ -58,34 +53,29 @@ pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
     violations
 }
 
-/// The rule that a step breaks. The match is exhaustive, so that every new kind of step gets a rule.
+/// The rule that a step breaks. The match is exhaustive, so that every new kind of step gets a
+/// rule.
 fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
     let Evidence { desired, observed } = evidence;
     match step {
         Step::RestartMember { node, .. } if evidence.is_learner(node) => None,
-        Step::RestartMember {
-            node, tolerance, ..
-        }
+        Step::RestartMember { node, tolerance, .. }
         | Step::Defragment { node, tolerance }
-        | Step::TakeOver {
-            node, tolerance, ..
-        } => availability::disrupt(evidence, node, *tolerance),
+        | Step::TakeOver { node, tolerance, .. } => {
+            availability::disrupt(evidence, node, *tolerance)
+        }
         Step::Reconnect { nodes } => availability::reconnect(evidence, nodes),
         Step::RestartTogether { .. } => availability::restart_all(evidence),
         Step::MoveLeader { to: node, .. }
         | Step::KeepSnapshot { node, .. }
         | Step::ChangeFormat { node, .. } => availability::rely_on(evidence, node),
 
-        Step::RemoveMember {
-            node,
-            member_id,
-            why: Removal::Corrupt,
-        } => data::remove_corrupt(evidence, node, *member_id),
-        Step::RemoveMember {
-            member_id,
-            why: Removal::Withdrawn,
-            ..
-        } => migration::withdraw(evidence, *member_id),
+        Step::RemoveMember { node, member_id, why: Removal::Corrupt } => {
+            data::remove_corrupt(evidence, node, *member_id)
+        }
+        Step::RemoveMember { member_id, why: Removal::Withdrawn, .. } => {
+            migration::withdraw(evidence, *member_id)
+        }
         Step::RemoveOldMember { member_id, .. } => migration::remove_old(evidence, *member_id),
         Step::RemoveMember { member_id, .. } | Step::RetireMember { member_id, .. } => {
             availability::remove(evidence, *member_id)
@@ -105,11 +95,9 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         Step::Disarm { node } => data::disarm(evidence, node),
         Step::DisarmCorrupt { .. } => data::disarm_corrupt(evidence),
 
-        Step::RestoreMembers {
-            nodes,
-            stops: true,
-            from,
-        } => recovery::restore_in_place(desired, observed, nodes, from),
+        Step::RestoreMembers { nodes, stops: true, from } => {
+            recovery::restore_in_place(desired, observed, nodes, from)
+        }
         Step::RestoreMembers { nodes, .. } => {
             recovery::restore_at_creation(desired, observed, nodes)
         }

@@ -11,14 +11,10 @@ pub use formats::member::{HOME, owner};
 
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";
-/// Directories that members share, with their modes. Members can traverse them, but root owns them, so no member can
-/// replace a data directory with a symlink.
-pub const DIRECTORIES: [(&str, u32); 4] = [
-    (HOME, 0o711),
-    ("/etc/etcd", PUBLIC),
-    (TLS, PUBLIC),
-    ("/etc/etcd/issuers", PUBLIC),
-];
+/// Directories that members share, with their modes. Members can traverse them, but root owns them,
+/// so no member can replace a data directory with a symlink.
+pub const DIRECTORIES: [(&str, u32); 4] =
+    [(HOME, 0o711), ("/etc/etcd", PUBLIC), (TLS, PUBLIC), ("/etc/etcd/issuers", PUBLIC)];
 /// The group of all members, and the user of clusters that older releases created.
 pub const GROUP: &str = "etcd";
 pub use crate::pki::renewal::TIMER_HELPER;
@@ -83,13 +79,10 @@ pub fn kept(cluster: &Name, version: &semver::Version) -> String {
     format!("{}{}.db", kept_before(cluster, version), version.patch)
 }
 
-/// The prefix of the snapshots that a new one replaces. One is kept per minor version, so an upgrade across several
-/// keeps its first snapshot.
+/// The prefix of the snapshots that a new one replaces. One is kept per minor version, so an
+/// upgrade across several keeps its first snapshot.
 pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
-    format!(
-        "{HOME}/{cluster}-before-etcd-{}.{}.",
-        version.major, version.minor
-    )
+    format!("{HOME}/{cluster}-before-etcd-{}.{}.", version.major, version.minor)
 }
 
 /// The directories for binaries, including the parent directories to create.

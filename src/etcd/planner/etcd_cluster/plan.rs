@@ -18,8 +18,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The steps that may run before the next observation. Steps of one node run in order, and nodes run concurrently.
-    /// A disruptive step runs alone.
+    /// The steps that may run before the next observation. Steps of one node run in order, and
+    /// nodes run concurrently. A disruptive step runs alone.
     pub fn wave(&self) -> Vec<Step> {
         let Some(first) = self.steps.first() else {
             return Vec::new();
@@ -27,11 +27,7 @@ impl Plan {
         if first.ends_wave() {
             return vec![first.clone()];
         }
-        self.steps
-            .iter()
-            .take_while(|step| !step.ends_wave())
-            .cloned()
-            .collect()
+        self.steps.iter().take_while(|step| !step.ends_wave()).cloned().collect()
     }
 
     /// Consent to the disruptions among these steps.

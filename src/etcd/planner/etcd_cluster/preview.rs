@@ -20,37 +20,25 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
     let mut outlook = Outlook::default();
     let before = view.before.as_ref();
     if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
-        outlook.refusal = Some(Problem {
-            severity: Severity::Warning,
-            ..problem
-        });
+        outlook.refusal = Some(Problem { severity: Severity::Warning, ..problem });
         return outlook;
     }
     for update in (SPLIT.views)(view) {
         let forecast = Forecast::of(&update);
-        if let Some(Problem {
-            cause: why, hint, ..
-        }) = forecast.no_version_path
-        {
+        if let Some(Problem { cause: why, hint, .. }) = forecast.no_version_path {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
             let detail = format!("{why}. Nothing is changed until then.");
-            outlook.refusal = Some(
-                Problem::warning(summary, detail)
-                    .at(Config::VERSION)
-                    .with_hint(hint),
-            );
+            outlook.refusal =
+                Some(Problem::warning(summary, detail).at(Config::VERSION).with_hint(hint));
             break;
         }
         outlook.steps.extend(forecast.lines);
-        outlook
-            .consent
-            .extend(forecast.steps.iter().filter_map(Step::grant).collect());
+        outlook.consent.extend(forecast.steps.iter().filter_map(Step::grant).collect());
         outlook.blocked.extend(sentences(&forecast.blocked));
         if let Some(before) = before {
-            outlook.blocked.extend(not_applied(
-                before,
-                &ClusterState::new(&update.desired, &update.observed),
-            ));
+            outlook
+                .blocked
+                .extend(not_applied(before, &ClusterState::new(&update.desired, &update.observed)));
         }
     }
     outlook

@@ -118,10 +118,7 @@ impl OnHosts for Desired {
     }
 
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
-        let lost_nodes = self
-            .restore
-            .iter()
-            .filter(|_| forces_new_cluster(before, self));
+        let lost_nodes = self.restore.iter().filter(|_| forces_new_cluster(before, self));
         let lost_nodes = lost_nodes.flat_map(|restore| &restore.lost_nodes);
         let lost_nodes = lost_nodes.filter_map(|key| NodeKey::parse(key).ok());
         let unlisted = ClusterState::new(self, observed).absent().into_iter();

@@ -22,7 +22,8 @@ pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> b
         && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(&state(now)) == drift(&state(before))
-        // An observation taken during an election has two leaders, and must not be kept for later plans.
+        // An observation taken during an election has two leaders, and must not be kept for later
+        // plans.
         && (agrees(before) || !agrees(now))
 }
 
@@ -44,9 +45,7 @@ mod tests {
             active_state: "inactive".to_owned(),
             ..UnitFact::default()
         };
-        host_mut(&mut before, "2")
-            .units
-            .insert(service.to_owned(), idle.clone());
+        host_mut(&mut before, "2").units.insert(service.to_owned(), idle.clone());
         let is_same_after = |change: &dyn Fn(&mut HostFacts)| {
             let mut now = before.clone();
             change(host_mut(&mut now, "2"));
@@ -66,11 +65,7 @@ mod tests {
         assert!(is_same_while("failed"));
         let is_same_after_failing_for = |minutes: i64| {
             is_same_after(&|host| {
-                let certificate = host
-                    .certificates
-                    .values_mut()
-                    .next()
-                    .expect("a certificate");
+                let certificate = host.certificates.values_mut().next().expect("a certificate");
                 "connection refused".clone_into(&mut certificate.renewal_error);
                 certificate.renewal_fails_since_ms = host.now_ms - minutes * 60_000;
             })
@@ -119,17 +114,9 @@ mod tests {
         assert!(!later(&|host| host.now_ms += years));
         assert!(!later(&|host| host.users.clear()));
         assert!(!later(&|host| host.etcd = None));
-        assert!(!later(&|host| host
-            .etcd
-            .as_mut()
-            .expect("a member")
-            .leader_id = 0));
+        assert!(!later(&|host| host.etcd.as_mut().expect("a member").leader_id = 0));
         let mut torn = before.clone();
-        host_mut(&mut torn, "2")
-            .etcd
-            .as_mut()
-            .expect("a member")
-            .leader_id += 1;
+        host_mut(&mut torn, "2").etcd.as_mut().expect("a member").leader_id += 1;
         assert!(is_same(&desired, &torn, &before) && !is_same(&desired, &before, &torn));
         let mut unreachable = before.clone();
         lose(&mut unreachable, "2");

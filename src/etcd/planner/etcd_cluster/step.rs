@@ -27,17 +27,16 @@ pub enum Removal {
 
 /// One step of a plan. Every step is idempotent and safe to interrupt.
 ///
-/// A `tolerance` is the number of further failures that the cluster survives during the step. It is `None` if the other
-/// members are not a quorum.
+/// A `tolerance` is the number of further failures that the cluster survives during the step. It is
+/// `None` if the other members are not a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(
-    missing_docs,
-    reason = "fields are documented where the name is not enough"
-)]
+#[expect(missing_docs, reason = "fields are documented where the name is not enough")]
 pub enum Step {
-    /// Creates the user, directories, root certificate and issuer file, and claims the name and ports on the host.
+    /// Creates the user, directories, root certificate and issuer file, and claims the name and
+    /// ports on the host.
     PrepareHost { node: NodeKey },
-    /// Installs only the tmpfiles.d rule. Preparing the host would also rewrite links that other clusters share.
+    /// Installs only the tmpfiles.d rule. Preparing the host would also rewrite links that other
+    /// clusters share.
     InstallTmpfilesRule { node: NodeKey },
     /// Installs the binaries of the desired version, and links to them.
     InstallBinaries { node: NodeKey, version: String },
@@ -73,10 +72,7 @@ pub enum Step {
         node: NodeKey,
     },
     /// Defragments a member's database.
-    Defragment {
-        node: NodeKey,
-        tolerance: Option<usize>,
-    },
+    Defragment { node: NodeKey, tolerance: Option<usize> },
     /// Disarms the NOSPACE alarm.
     Disarm { node: NodeKey },
     /// Disarms the CORRUPT alarm.
@@ -105,7 +101,8 @@ pub enum Step {
         /// The job's name on the host.
         job: String,
     },
-    /// Disables the previous tool's unit, and starts the member with its data under the provider's unit.
+    /// Disables the previous tool's unit, and starts the member with its data under the provider's
+    /// unit.
     TakeOver {
         node: NodeKey,
         /// The previous tool's unit.
@@ -136,9 +133,11 @@ pub enum Step {
         /// The new version, if it changes.
         version: Option<String>,
     },
-    /// Stops all reachable members and starts them concurrently, when peers reject their certificates.
+    /// Stops all reachable members and starts them concurrently, when peers reject their
+    /// certificates.
     RestartTogether { nodes: Vec<NodeKey> },
-    /// Starts members at their new addresses, with a proxy through which they find each other at the previous ones.
+    /// Starts members at their new addresses, with a proxy through which they find each other at
+    /// the previous ones.
     Reconnect { nodes: Vec<NodeKey> },
     /// Stops a member that is no longer in the member list.
     StopMember { node: NodeKey },
@@ -171,11 +170,7 @@ pub enum Step {
         to: String,
     },
     /// Removes a member that rejoins afterwards.
-    RemoveMember {
-        node: NodeKey,
-        member_id: u64,
-        why: Removal,
-    },
+    RemoveMember { node: NodeKey, member_id: u64, why: Removal },
     /// Adds the node's peer URL as a learner.
     AddLearner { node: NodeKey },
     /// Promotes a learner, and removes the marker file that lets its unit start without data.
@@ -231,7 +226,8 @@ impl Step {
         }
     }
 
-    /// The node that the step runs on, in sequence with its other steps; `None` if it involves several nodes.
+    /// The node that the step runs on, in sequence with its other steps; `None` if it involves
+    /// several nodes.
     pub fn node(&self) -> Option<&NodeKey> {
         match self {
             Self::PrepareHost { node }
@@ -289,63 +285,41 @@ impl Step {
         matches!(self.class(), Class::Disrupts | Class::Follows)
     }
 
-    /// What a plan permits by announcing this step. Only steps that are disruptive by themselves need a grant.
+    /// What a plan permits by announcing this step. Only steps that are disruptive by themselves
+    /// need a grant.
     pub(crate) fn grant(&self) -> Option<Grant> {
         let disruption = match self.clone() {
-            Self::RestartMember {
-                node,
-                user,
-                version,
-                ..
-            } => Disruption::Restart {
-                node,
-                user,
-                version,
-            },
+            Self::RestartMember { node, user, version, .. } => {
+                Disruption::Restart { node, user, version }
+            }
             Self::Reconnect { .. } => Disruption::Reconnect,
             Self::RestartTogether { .. } => Disruption::RestartAll,
             Self::Defragment { node, .. } => Disruption::Defragment { node },
             Self::Compact { .. } => Disruption::Compact,
             Self::DisarmCorrupt { .. } => Disruption::DisarmCorrupt,
-            Self::RestoreMembers {
-                nodes,
-                from,
-                stops: true,
-            } => Disruption::Restore { nodes, from },
+            Self::RestoreMembers { nodes, from, stops: true } => {
+                Disruption::Restore { nodes, from }
+            }
             Self::ForceNewCluster { node } => Disruption::ForceNewCluster { node },
             Self::TakeOver { node, unit, .. } => Disruption::TakeOver { node, unit },
             Self::StopMember { node } => Disruption::Stop { node },
             Self::SetDataAside { node } => Disruption::SetDataAside { node },
             Self::ChangeDisks { node, to } => Disruption::ChangeDisks { node, to },
-            Self::RemoveMember {
-                node,
-                member_id,
-                why,
-            } => match why {
+            Self::RemoveMember { node, member_id, why } => match why {
                 Removal::Lost => Disruption::RemoveLost { node, member_id },
                 Removal::Corrupt => Disruption::RemoveCorrupt { node, member_id },
                 Removal::Relocated(_) => Disruption::RemoveToMoveData { node },
                 Removal::Withdrawn => Disruption::Withdraw { member_id },
             },
-            Self::RetireMember {
-                node,
-                host,
-                members,
-                ..
-            } => Disruption::RemoveFormer {
-                node,
-                host,
-                remaining: members,
-            },
+            Self::RetireMember { node, host, members, .. } => {
+                Disruption::RemoveFormer { node, host, remaining: members }
+            }
             Self::RemoveOldMember { member_id, .. } => Disruption::RemoveOld { member_id },
             Self::AddLearner { node } => Disruption::AddLearner { node },
             _ => return None,
         };
         let tolerance = self.outage().and_then(|(_, tolerance)| tolerance);
-        Some(Grant {
-            disruption,
-            tolerance,
-        })
+        Some(Grant { disruption, tolerance })
     }
 
     /// Whether the step may run only if the plan announced it.
@@ -353,21 +327,16 @@ impl Step {
         self.class() == Class::Disrupts
     }
 
-    /// The node whose member is out of service during this step, and the further failures tolerated meanwhile.
+    /// The node whose member is out of service during this step, and the further failures tolerated
+    /// meanwhile.
     pub(crate) fn outage(&self) -> Option<(&NodeKey, Option<usize>)> {
         match self {
             Self::Defragment { node, tolerance }
-            | Self::TakeOver {
-                node, tolerance, ..
+            | Self::TakeOver { node, tolerance, .. }
+            | Self::RestartMember { node, tolerance, .. }
+            | Self::RemoveMember { node, why: Removal::Relocated(tolerance), .. } => {
+                Some((node, *tolerance))
             }
-            | Self::RestartMember {
-                node, tolerance, ..
-            }
-            | Self::RemoveMember {
-                node,
-                why: Removal::Relocated(tolerance),
-                ..
-            } => Some((node, *tolerance)),
             _ => None,
         }
     }
@@ -379,10 +348,9 @@ impl Step {
             Self::Defragment { tolerance, .. }
             | Self::TakeOver { tolerance, .. }
             | Self::RestartMember { tolerance, .. }
-            | Self::RemoveMember {
-                why: Removal::Relocated(tolerance),
-                ..
-            } => *tolerance = failures,
+            | Self::RemoveMember { why: Removal::Relocated(tolerance), .. } => {
+                *tolerance = failures
+            }
             Self::RetireMember { tolerance, .. } => *tolerance = failures.unwrap_or_default(),
             _ => {}
         }

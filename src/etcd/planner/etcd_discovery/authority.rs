@@ -15,11 +15,10 @@ pub struct UnmanagedCa {
 }
 
 impl UnmanagedCa {
-    /// The nodes of the CA with this root: the active node, followed by its standbys. Empty if no host has the root.
+    /// The nodes of the CA with this root: the active node, followed by its standbys. Empty if no
+    /// host has the root.
     pub fn nodes<'a>(all: &'a [Self], root: &str) -> Vec<&'a Self> {
-        let copies = all
-            .iter()
-            .filter(|ca| !root.is_empty() && ca.facts.root_fingerprint == root);
+        let copies = all.iter().filter(|ca| !root.is_empty() && ca.facts.root_fingerprint == root);
         let active = copies.min_by_key(|ca| {
             let is_addressed = ca.facts.dns_names.contains(&ca.host);
             (!ca.is_running, !ca.is_enabled, !is_addressed)
@@ -31,8 +30,8 @@ impl UnmanagedCa {
         std::iter::once(active).chain(standbys).collect()
     }
 
-    /// Until etcd-ansible has replicated the keys, a standby has a disabled CA of its own with the active node's settings.
-    /// A handler starts it at the end of the first run.
+    /// Until etcd-ansible has replicated the keys, a standby has a disabled CA of its own with the
+    /// active node's settings. A handler starts it at the end of the first run.
     fn is_standby_of(&self, active: &Self) -> bool {
         let (own, other) = (&self.facts, &active.facts);
         let awaits_keys = !self.is_enabled

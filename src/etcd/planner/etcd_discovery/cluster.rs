@@ -35,9 +35,7 @@ pub fn clusters(members: &[(String, UnmanagedMember)]) -> Vec<UnmanagedCluster<'
             // The same host was given under two names.
             Some(cluster) if cluster.has(status.member_id) => {}
             Some(cluster) => cluster.members.push(member),
-            None => clusters.push(UnmanagedCluster {
-                members: vec![member],
-            }),
+            None => clusters.push(UnmanagedCluster { members: vec![member] }),
         }
     }
     clusters
@@ -50,43 +48,29 @@ pub fn undiscovered_hosts(members: &[(String, UnmanagedMember)]) -> Vec<String> 
         .iter()
         .flat_map(UnmanagedCluster::missing)
         .filter_map(|member| member.peer_urls.first());
-    urls.filter_map(|url| Some(host_and_port(url)?.0.to_owned()))
-        .collect()
+    urls.filter_map(|url| Some(host_and_port(url)?.0.to_owned())).collect()
 }
 
 fn host_and_port(url: &str) -> Option<(&str, i64)> {
-    let (host, port) = url
-        .split_once("://")?
-        .1
-        .trim_end_matches('/')
-        .rsplit_once(':')?;
+    let (host, port) = url.split_once("://")?.1.trim_end_matches('/').rsplit_once(':')?;
     let host = host.trim_matches(['[', ']']);
     (host.parse::<IpAddr>().is_ok() || address::is_name(host)).then_some((host, port.parse().ok()?))
 }
 
 /// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.
 fn names_in_unit(unmanaged: &UnmanagedMember) -> Option<(&str, &str)> {
-    let (name, key) = unmanaged
-        .unit
-        .strip_prefix("etcd-")?
-        .strip_suffix(".service")?
-        .rsplit_once('-')?;
+    let (name, key) =
+        unmanaged.unit.strip_prefix("etcd-")?.strip_suffix(".service")?.rsplit_once('-')?;
     (Name::parse(name).is_ok() && NodeKey::parse(key).is_ok()).then_some((name, key))
 }
 
 impl UnmanagedCluster<'_> {
     fn has(&self, id: u64) -> bool {
-        self.members
-            .iter()
-            .any(|(_, _, status)| status.member_id == id)
+        self.members.iter().any(|(_, _, status)| status.member_id == id)
     }
 
     fn missing(&self) -> impl Iterator<Item = &MemberFact> {
-        self.members[0]
-            .2
-            .members
-            .iter()
-            .filter(|member| !self.has(member.id))
+        self.members[0].2.members.iter().filter(|member| !self.has(member.id))
     }
 
     /// The name in the unit names, or else the cluster token.
@@ -102,7 +86,8 @@ impl UnmanagedCluster<'_> {
         from_unit.or(token).unwrap_or_else(|| "etcd".to_owned())
     }
 
-    /// The configuration that takes the cluster over unchanged, with the options of its first member.
+    /// The configuration that takes the cluster over unchanged, with the options of its first
+    /// member.
     ///
     /// # Errors
     /// A sentence that explains reason no configuration can be generated.
@@ -111,29 +96,22 @@ impl UnmanagedCluster<'_> {
         let refusal = |reason: &str| {
             format!("cannot generate a configuration for cluster {name} on {host}: {reason}")
         };
-        let missing: Vec<String> = self
-            .missing()
-            .map(|member| member.peer_urls.join(","))
-            .collect();
+        let missing: Vec<String> =
+            self.missing().map(|member| member.peer_urls.join(",")).collect();
         if status.members.is_empty() {
-            return Err(refusal(
-                "the member list is unavailable. Restore quorum first",
-            ));
+            return Err(refusal("the member list is unavailable. Restore quorum first"));
         }
         if !missing.is_empty() {
             let missing = missing.join(", ");
             return Err(refusal(&format!(
-                "no member responded for {missing}. Start those members, or add their hosts to the list"
+                "no member responded for {missing}. Start those members, or add their hosts to \
+                 the list"
             )));
         }
         let route = other_route(&first.options);
-        let versions = self
-            .members
-            .iter()
-            .filter_map(|(_, _, status)| version::plain(&status.version));
-        let Some(version) = versions
-            .max()
-            .filter(|version| version::line(version).is_some())
+        let versions =
+            self.members.iter().filter_map(|(_, _, status)| version::plain(&status.version));
+        let Some(version) = versions.max().filter(|version| version::line(version).is_some())
         else {
             let (running, known) = (&status.version, version::supported_lines());
             return Err(refusal(&format!(
@@ -146,22 +124,14 @@ impl UnmanagedCluster<'_> {
         let port = |option, default| {
             Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)
         };
-        let metrics = first
-            .options
-            .get("listen-metrics-urls")
-            .into_iter()
-            .flat_map(|urls| urls.split(','));
+        let metrics =
+            first.options.get("listen-metrics-urls").into_iter().flat_map(|urls| urls.split(','));
         let metrics: Vec<_> = metrics.filter_map(host_and_port).collect();
-        let is_public = metrics
-            .iter()
-            .any(|(host, _)| !["127.0.0.1", "::1", "localhost"].contains(host));
+        let is_public =
+            metrics.iter().any(|(host, _)| !["127.0.0.1", "::1", "localhost"].contains(host));
 
         Ok(Config {
-            common: Common {
-                name: name.into(),
-                nodes: nodes.into(),
-                ..Common::default()
-            },
+            common: Common { name: name.into(), nodes: nodes.into(), ..Common::default() },
             version: version.to_string().into(),
             client_port: port("advertise-client-urls", 2379).into(),
             peer_port: port("initial-advertise-peer-urls", 2380).into(),
@@ -173,7 +143,8 @@ impl UnmanagedCluster<'_> {
         })
     }
 
-    /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the nodes are numbered.
+    /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the
+    /// nodes are numbered.
     fn nodes(&self) -> Option<BTreeMap<String, NodeConfig>> {
         let (mut named, mut numbered) = (BTreeMap::new(), BTreeMap::new());
         for (index, (host, unmanaged, _)) in self.members.iter().enumerate() {
@@ -182,15 +153,9 @@ impl UnmanagedCluster<'_> {
                 .url("listen-peer-urls")
                 .and_then(host_and_port)
                 .map(|(address, _)| address);
-            let is_address = |text: &&str| {
-                text.parse()
-                    .is_ok_and(|parsed| address::unusable(parsed).is_none())
-            };
-            let address = listens
-                .into_iter()
-                .chain([advertise])
-                .find(is_address)
-                .unwrap_or(host);
+            let is_address =
+                |text: &&str| text.parse().is_ok_and(|parsed| address::unusable(parsed).is_none());
+            let address = listens.into_iter().chain([advertise]).find(is_address).unwrap_or(host);
             let node = NodeConfig {
                 host: (*host).to_owned(),
                 address: (address != *host).then(|| address.to_owned()),
@@ -201,11 +166,7 @@ impl UnmanagedCluster<'_> {
             named.extend(names_in_unit(unmanaged).map(|(_, key)| (key.to_owned(), node.clone())));
             numbered.insert((index + 1).to_string(), node);
         }
-        Some(if named.len() == numbered.len() {
-            named
-        } else {
-            numbered
-        })
+        Some(if named.len() == numbered.len() { named } else { numbered })
     }
 }
 
@@ -220,17 +181,14 @@ mod tests {
         let process = Process {
             unit: format!("etcd-k8s-{}.service", id - 1),
             configuration: format!(
-                "initial-advertise-peer-urls: {}\nlisten-peer-urls: https://10.0.1.{id}:2480\nheartbeat-interval: 250\n\
-                 election-timeout: 5000\nquota-backend-bytes: 0\nmax-wals: 7\nproxy: 'off'\nlog-outputs: [stdout]\n",
+                "initial-advertise-peer-urls: {}\nlisten-peer-urls: https://10.0.1.{id}:2480\n\
+                 heartbeat-interval: 250\nelection-timeout: 5000\nquota-backend-bytes: 0\n\
+                 max-wals: 7\nproxy: 'off'\nlog-outputs: [stdout]\n",
                 url(id)
             ),
             ..Process::default()
         };
-        let listed = |id| MemberFact {
-            id,
-            peer_urls: vec![url(id)],
-            ..MemberFact::default()
-        };
+        let listed = |id| MemberFact { id, peer_urls: vec![url(id)], ..MemberFact::default() };
         let status = Some(EtcdFact {
             reachable: true,
             cluster_id,
@@ -239,13 +197,7 @@ mod tests {
             members: (1..=3).map(listed).collect(),
             ..EtcdFact::default()
         });
-        (
-            format!("host{id}"),
-            UnmanagedMember {
-                status,
-                ..UnmanagedMember::new(&process)
-            },
-        )
+        (format!("host{id}"), UnmanagedMember { status, ..UnmanagedMember::new(&process) })
     }
 
     #[test]
@@ -256,10 +208,7 @@ mod tests {
             (config.common.name.as_deref(), config.peer_port.cloned()),
             (Some("k8s"), Some(2480))
         );
-        assert_eq!(
-            config.common.nodes.keys().collect::<Vec<_>>(),
-            ["0", "1", "2"]
-        );
+        assert_eq!(config.common.nodes.keys().collect::<Vec<_>>(), ["0", "1", "2"]);
         let node = &config.common.nodes["0"];
         assert_eq!(
             (node.address.as_deref(), node.advertise.as_deref()),
@@ -267,12 +216,9 @@ mod tests {
         );
         assert_eq!(
             config.options.attributes,
-            [
-                ("auto_compaction_retention", "0"),
-                ("snapshot_count", "100000")
-            ]
-            .into_iter()
-            .collect()
+            [("auto_compaction_retention", "0"), ("snapshot_count", "100000")]
+                .into_iter()
+                .collect()
         );
         assert_eq!(
             format!("{:?}", config.options.extra_options.to_map()),
@@ -282,23 +228,12 @@ mod tests {
 
     #[test]
     fn rejects_incomplete_clusters_and_unsupported_versions() {
-        let found = [
-            member(7, 1, "3.5.21"),
-            member(7, 2, "3.5.21"),
-            member(8, 3, "3.5.21"),
-        ];
+        let found = [member(7, 1, "3.5.21"), member(7, 2, "3.5.21"), member(8, 3, "3.5.21")];
         assert_eq!(undiscovered_hosts(&found[..2]), ["e3.example"]);
-        let reason = clusters(&found)[0]
-            .config()
-            .expect_err("an incomplete cluster");
-        assert!(
-            reason.contains("no member responded for https://e3.example:2480"),
-            "{reason}"
-        );
+        let reason = clusters(&found)[0].config().expect_err("an incomplete cluster");
+        assert!(reason.contains("no member responded for https://e3.example:2480"), "{reason}");
         let old = [1, 2, 3].map(|id| member(7, id, "3.4.23"));
-        let reason = clusters(&old)[0]
-            .config()
-            .expect_err("an unsupported version");
+        let reason = clusters(&old)[0].config().expect_err("an unsupported version");
         assert!(reason.contains("it runs etcd 3.4.23"), "{reason}");
     }
 }

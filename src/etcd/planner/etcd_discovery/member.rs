@@ -35,7 +35,8 @@ pub struct UnmanagedMember {
 }
 
 impl UnmanagedMember {
-    /// Reads the options as etcd does: a configuration file overrides all flags and environment variables.
+    /// Reads the options as etcd does: a configuration file overrides all flags and environment
+    /// variables.
     pub fn new(process: &Process) -> Self {
         let read = read_options(process);
         let (unreadable, options) = (read.clone().err(), read.unwrap_or_default());
@@ -66,8 +67,7 @@ impl UnmanagedMember {
     pub fn client_url(&self) -> Option<&str> {
         let is_service =
             !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
-        self.url("advertise-client-urls")
-            .filter(|_| is_service && !self.is_stopped)
+        self.url("advertise-client-urls").filter(|_| is_service && !self.is_stopped)
     }
 
     /// The roots and client certificates with which to query the member.
@@ -75,7 +75,8 @@ impl UnmanagedMember {
         Credentials::of(&self.options)
     }
 
-    /// Its peer URL, with the certificate and key that it uses there. Peers accept them even if its clients have another CA.
+    /// Its peer URL, with the certificate and key that it uses there. Peers accept them even if its
+    /// clients have another CA.
     pub fn peer_access(&self) -> Option<[&str; 3]> {
         Some([
             self.url("initial-advertise-peer-urls")?,
@@ -91,10 +92,12 @@ impl UnmanagedMember {
             None if status.reachable => Vec::new(),
             None => vec![
                 format!("Querying it failed: {}", status.error),
-                "If it is healthy, it accepts none of the certificates that were found beside its own. Store a \
-                 client certificate from the CA in its trusted-ca-file on every host, and name it in take_over_credentials of the etcd_cluster:"
+                "If it is healthy, it accepts none of the certificates that were found beside its \
+                 own. Store a client certificate from the CA in its trusted-ca-file on every \
+                 host, and name it in take_over_credentials of the etcd_cluster:"
                     .to_owned(),
-                r#"  take_over_credentials = { certificate_file = "PATH", key_file = "PATH" }"#.to_owned(),
+                r#"  take_over_credentials = { certificate_file = "PATH", key_file = "PATH" }"#
+                    .to_owned(),
             ],
         }
     }
@@ -111,11 +114,7 @@ impl UnmanagedMember {
             "" => String::new(),
             unit => format!(" ({unit})"),
         };
-        let state = if self.is_stopped {
-            " and is stopped"
-        } else {
-            ""
-        };
+        let state = if self.is_stopped { " and is stopped" } else { "" };
         format!(
             "unmanaged etcd member {} on {host}{unit} was deployed by {}{state}",
             self.name, self.tool
@@ -124,16 +123,13 @@ impl UnmanagedMember {
 
     /// Lines that explain how to migrate the member to this provider, or why that is not possible.
     pub fn migration_advice(&self) -> Vec<String> {
-        if let Some(why) = self
-            .unreadable
-            .as_ref()
-            .filter(|_| self.tool != Tool::Container)
-        {
+        if let Some(why) = self.unreadable.as_ref().filter(|_| self.tool != Tool::Container) {
             return vec![format!("It cannot be queried, because {why}.")];
         }
         let obstacle = match self.tool {
             Tool::Kubeadm => {
-                "It cannot be taken over in place: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml."
+                "It cannot be taken over in place: the kubelet would restart it from \
+                 /etc/kubernetes/manifests/etcd.yaml."
             }
             Tool::Container => {
                 "It cannot be taken over in place: its container runtime would restart it."
@@ -200,9 +196,10 @@ mod tests {
         let process = Process {
             executable: "/usr/local/bin/etcd".to_owned(),
             arguments: words(
-                "etcd --advertise-client-urls=https://10.0.1.21:2379 --cert-file=/etc/kubernetes/pki/etcd/server.crt \
-                 --initial-advertise-peer-urls=https://10.0.1.21:2380 \
-                 --data-dir=/var/lib/etcd --listen-client-urls=https://127.0.0.1:2379,https://10.0.1.21:2379 --name=cp1",
+                "etcd --advertise-client-urls=https://10.0.1.21:2379 \
+                 --cert-file=/etc/kubernetes/pki/etcd/server.crt \
+                 --initial-advertise-peer-urls=https://10.0.1.21:2380 --data-dir=/var/lib/etcd \
+                 --listen-client-urls=https://127.0.0.1:2379,https://10.0.1.21:2379 --name=cp1",
             ),
             is_contained: true,
             ..Process::default()
@@ -221,10 +218,7 @@ mod tests {
         let variables = [
             ("ETCD_NAME", "etcd1"),
             ("ETCD_DATA_DIR", "/var/lib/etcd"),
-            (
-                "ETCD_LISTEN_CLIENT_URLS",
-                "https://10.0.1.21:2379,https://127.0.0.1:2379",
-            ),
+            ("ETCD_LISTEN_CLIENT_URLS", "https://10.0.1.21:2379,https://127.0.0.1:2379"),
             ("ETCD_TRUSTED_CA_FILE", "/etc/ssl/etcd/ssl/ca.pem"),
             ("ETCD_CERT_FILE", "/etc/ssl/etcd/ssl/member-node1.pem"),
             ("ETCD_KEY_FILE", "/etc/ssl/etcd/ssl/member-node1-key.pem"),
@@ -233,17 +227,16 @@ mod tests {
             unit: "etcd.service".to_owned(),
             executable: "/usr/local/bin/etcd".to_owned(),
             arguments: words("/usr/local/bin/etcd"),
-            environment: variables
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into(),
+            environment: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
             ..Process::default()
         };
         let member = UnmanagedMember::new(&process);
         assert_eq!(member.tool, Tool::Kubespray);
         assert_eq!(
             member.snapshot_command(),
-            "  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert \
-             /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db"
+            "  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert \
+             /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-node1.pem --key \
+             /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db"
         );
     }
 
@@ -268,29 +261,26 @@ mod tests {
         let process = Process {
             unit: "etcd-k8s-1.service".to_owned(),
             executable: "/opt/bin/etcd".to_owned(),
-            arguments: words("/opt/bin/etcd --config-file /etc/etcd/etcd-k8s-1-conf.yaml --name other"),
+            arguments: words(
+                "/opt/bin/etcd --config-file /etc/etcd/etcd-k8s-1-conf.yaml --name other",
+            ),
             configuration: "name: 'etcd-k8s-1'\ndata-dir: /var/lib/etcd/etcd-k8s-1\n\
-                            listen-client-urls: https://10.0.1.21:2379\nclient-transport-security:\n  \
-                            cert-file: /etc/etcd/ssl/etcd-k8s-server.crt\n  key-file: /etc/etcd/ssl/etcd-k8s-server.key\n  \
-                            trusted-ca-file: /etc/etcd/ssl/client-ca.crt\n"
+                            listen-client-urls: https://10.0.1.21:2379\n\
+                            client-transport-security:\n  cert-file: \
+                            /etc/etcd/ssl/etcd-k8s-server.crt\n  key-file: \
+                            /etc/etcd/ssl/etcd-k8s-server.key\n  trusted-ca-file: \
+                            /etc/etcd/ssl/client-ca.crt\n"
                 .to_owned(),
             ..Process::default()
         };
         let member = UnmanagedMember::new(&process);
-        assert_eq!(
-            (&*member.name, member.tool),
-            ("etcd-k8s-1", Tool::EtcdAnsible)
-        );
+        assert_eq!((&*member.name, member.tool), ("etcd-k8s-1", Tool::EtcdAnsible));
         assert_eq!(member.credentials().roots, ["/etc/etcd/ssl/client-ca.crt"]);
-        let unreadable = Process {
-            configuration: String::new(),
-            ..process
-        };
+        let unreadable = Process { configuration: String::new(), ..process };
         assert_eq!(
             UnmanagedMember::new(&unreadable).migration_advice(),
-            [
-                "It cannot be queried, because its configuration /etc/etcd/etcd-k8s-1-conf.yaml is missing, empty or a symbolic link."
-            ]
+            ["It cannot be queried, because its configuration /etc/etcd/etcd-k8s-1-conf.yaml is \
+              missing, empty or a symbolic link."]
         );
     }
 
@@ -329,19 +319,13 @@ mod tests {
             ("https", "https", "--peer-auto-tls", false),
         ] {
             let line = format!(
-                "etcd --advertise-client-urls={clients}://a:1 --initial-advertise-peer-urls={peers}://a:2 {flags}"
+                "etcd --advertise-client-urls={clients}://a:1 \
+                 --initial-advertise-peer-urls={peers}://a:2 {flags}"
             );
-            let process = Process {
-                arguments: words(&line),
-                ..Process::default()
-            };
+            let process = Process { arguments: words(&line), ..Process::default() };
             let advice = UnmanagedMember::new(&process).migration_advice().concat();
             assert_eq!(advice.contains("join_endpoints"), can_join, "{line}");
-            assert_eq!(
-                advice.contains("Migrate with a snapshot"),
-                !can_join,
-                "{line}"
-            );
+            assert_eq!(advice.contains("Migrate with a snapshot"), !can_join, "{line}");
         }
     }
 }

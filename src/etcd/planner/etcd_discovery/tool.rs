@@ -37,11 +37,7 @@ impl Tool {
         let unit = process.unit.trim_end_matches(".service");
         if process.is_contained {
             let is_kubeadm = has_path_under("/etc/kubernetes/pki/etcd");
-            return if is_kubeadm {
-                Self::Kubeadm
-            } else {
-                Self::Container
-            };
+            return if is_kubeadm { Self::Kubeadm } else { Self::Container };
         }
         if unit.starts_with("etcd-") && has_argument(&format!("/etc/etcd/{unit}-conf.yaml")) {
             return Self::EtcdAnsible;

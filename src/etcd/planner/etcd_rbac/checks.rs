@@ -1,4 +1,5 @@
-//! The checks that keep a change from locking out the provider, or removing access that the plan did not mention.
+//! The checks that keep a change from locking out the provider, or removing access that the plan
+//! did not mention.
 
 use formats::{etcd_request::Minor, member, role::ROOT_USER};
 use model::{Path, Problems};
@@ -17,25 +18,52 @@ use crate::{
 /// Requires a cluster whose provider, backups and timers authenticate as root.
 pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
     if admin_user != Some(ROOT_USER) {
-        problems.error(Config::CLUSTER, "The cluster has no separate administrator", "The provider, backups and timers do not authenticate as the etcd user root, so authentication could lock them \
-             out.").hint("Set admin_user = \"root\" in the etcd_cluster, which restarts no member. If take_over is set, finish \
-             the takeover and remove it.");
+        problems
+            .error(
+                Config::CLUSTER,
+                "The cluster has no separate administrator",
+                "The provider, backups and timers do not authenticate as the etcd user root, so \
+                 authentication could lock them out.",
+            )
+            .hint(
+                "Set admin_user = \"root\" in the etcd_cluster, which restarts no member. If \
+                 take_over is set, finish the takeover and remove it.",
+            );
     }
 }
 
-/// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the first to see that setting.
+/// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the
+/// first to see that setting.
 pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems: &mut Problems) {
     if !desired.rules.is_enabled {
-        problems.error(Config::ENABLED, format!("{what}: authentication cannot be disabled"), "The cluster has password_only_clients, so anyone who can reach its client port could read and write all \
-             keys.").hint("Keep authentication enabled, or remove password_only_clients from the etcd_cluster.");
+        problems
+            .error(
+                Config::ENABLED,
+                format!("{what}: authentication cannot be disabled"),
+                "The cluster has password_only_clients, so anyone who can reach its client port \
+                 could read and write all keys.",
+            )
+            .hint(
+                "Keep authentication enabled, or remove password_only_clients from the \
+                 etcd_cluster.",
+            );
         return;
     }
     let users = desired.rules.users.keys();
     let locked_out = users.filter(|user| !desired.password_versions.contains_key(*user));
     let lines: Vec<String> = locked_out.map(|user| format!("  - {user}")).collect();
     if is_new && !lines.is_empty() {
-        problems.warning(Path::NONE, format!("{what}: users without a password cannot log in"), format!("The cluster has password_only_clients, so certificates no longer identify these users:\n{}", lines.join("\n"))).hint("Give \
-                 them a password, or remove them.");
+        problems
+            .warning(
+                Path::NONE,
+                format!("{what}: users without a password cannot log in"),
+                format!(
+                    "The cluster has password_only_clients, so certificates no longer identify \
+                     these users:\n{}",
+                    lines.join("\n")
+                ),
+            )
+            .hint("Give them a password, or remove them.");
     }
 }
 
@@ -49,9 +77,17 @@ pub fn check_cluster_version(
     let oldest =
         Minor::of_cluster(cluster_version).filter(|oldest| !oldest.applies_auth_requests());
     if let Some(oldest) = oldest.filter(|_| !steps.is_empty()) {
-        problems.error(Config::CLUSTER, format!("{what}: users and roles cannot change while a member runs etcd {oldest}"), "etcd does not support authentication in this mix of versions, and that member would store every new password \
-             as an empty one. No user or role was changed.").hint("Make this change in or after the apply that sets \
-             clients_moved = true in the etcd_cluster. etcd raises its cluster version once all remaining members are up.");
+        problems
+            .error(
+                Config::CLUSTER,
+                format!("{what}: users and roles cannot change while a member runs etcd {oldest}"),
+                "etcd does not support authentication in this mix of versions, and that member \
+                 would store every new password as an empty one. No user or role was changed.",
+            )
+            .hint(
+                "Make this change in or after the apply that sets clients_moved = true in the \
+                 etcd_cluster. etcd raises its cluster version once all remaining members are up.",
+            );
     }
 }
 
@@ -63,34 +99,27 @@ pub fn check_announced(
     is_creation: bool,
     problems: &mut Problems,
 ) {
-    let unannounced = steps
-        .iter()
-        .filter(|step| step.needs_consent() && !announced.contains(step));
-    let lines: Vec<String> = unannounced
-        .map(|step| format!("  - {}", step.drift()))
-        .collect();
+    let unannounced = steps.iter().filter(|step| step.needs_consent() && !announced.contains(step));
+    let lines: Vec<String> = unannounced.map(|step| format!("  - {}", step.drift())).collect();
     if lines.is_empty() {
         return;
     }
     let (summary, hint) = if is_creation {
         (
             "the cluster already has other users or roles",
-            "Import this resource with the ID NAME@HOST, which names the cluster and one of its hosts. The plan then shows \
-             what would be removed.",
+            "Import this resource with the ID NAME@HOST, which names the cluster and one of its \
+             hosts. The plan then shows what would be removed.",
         )
     } else {
         ("users or roles have changed since the plan", "Plan again.")
     };
-    let detail = format!(
-        "The provider changes none of these without announcing it:\n{}",
-        lines.join("\n")
-    );
-    problems
-        .error(Path::NONE, format!("{what}: {summary}"), detail)
-        .hint(hint);
+    let detail =
+        format!("The provider changes none of these without announcing it:\n{}", lines.join("\n"));
+    problems.error(Path::NONE, format!("{what}: {summary}"), detail).hint(hint);
 }
 
-/// Whether the steps would lock out a host that does not authenticate as root, so that all hosts must be verified first.
+/// Whether the steps would lock out a host that does not authenticate as root, so that all hosts
+/// must be verified first.
 pub fn needs_all_members(steps: &[Step]) -> bool {
     steps.iter().any(|step| match step {
         Step::DeleteUser { user } | Step::RevokeRole { user, .. } => is_default_user(user),
@@ -98,7 +127,8 @@ pub fn needs_all_members(steps: &[Step]) -> bool {
     })
 }
 
-/// Requires that a member accepts its host's client certificate as root's. `host` is `None` if `nodes` lacks the member.
+/// Requires that a member accepts its host's client certificate as root's. `host` is `None` if
+/// `nodes` lacks the member.
 pub fn check_member(
     key: &NodeKey,
     member: &Member,
@@ -106,39 +136,38 @@ pub fn check_member(
     problems: &mut Problems,
 ) {
     let (why, hint) = match host {
-        None => (
-            "nodes has no entry with its key".to_owned(),
-            "Add it to nodes, or remove nodes.",
-        ),
+        None => ("nodes has no entry with its key".to_owned(), "Add it to nodes, or remove nodes."),
         Some(Fact::Unknown(why)) => (
             format!("its host could not be observed ({why})"),
             "Bring the host back or replace it, and apply again.",
         ),
         Some(Fact::Known(host)) => match fault(member, host) {
-            Some(why) => (
-                why,
-                "Apply the etcd_cluster with admin_user = \"root\" first.",
-            ),
+            Some(why) => (why, "Apply the etcd_cluster with admin_user = \"root\" first."),
             None => return,
         },
     };
-    problems.error(Config::CLUSTER, format!("Cannot verify the administrator on node \"{key}\""), format!("This change could lock out the node's backups and timers, because {why}. Nothing was changed.")).hint(hint);
+    problems
+        .error(
+            Config::CLUSTER,
+            format!("Cannot verify the administrator on node \"{key}\""),
+            format!(
+                "This change could lock out the node's backups and timers, because {why}. Nothing \
+                 was changed."
+            ),
+        )
+        .hint(hint);
 }
 
 fn fault(member: &Member, host: &HostFacts) -> Option<String> {
     let (path, file) = (&member.tls.certificate_file, &member.configuration_file);
     let certificate = host.certificates.get(path);
     if !certificate.is_some_and(|fact| fact.key_matches && fact.common_name == ROOT_USER) {
-        return Some(format!(
-            "{path} is not a usable certificate with the common name root"
-        ));
+        return Some(format!("{path} is not a usable certificate with the common name root"));
     }
-    let text = host
-        .files
-        .get(file)
-        .and_then(|file| file.content.as_deref());
+    let text = host.files.get(file).and_then(|file| file.content.as_deref());
     if text.is_some_and(member::is_password_only) {
-        // Such a cluster is open to anyone until authentication is enabled, and its hosts sign tokens for root.
+        // Such a cluster is open to anyone until authentication is enabled, and its hosts sign
+        // tokens for root.
         return None;
     }
     let options = member::parse(text.unwrap_or_default());
@@ -209,10 +238,7 @@ mod tests {
         };
         let mut observed = cluster::observed(&spec);
         assert!(!passes(&observed));
-        for certificate in cluster::host_mut(&mut observed, "1")
-            .certificates
-            .values_mut()
-        {
+        for certificate in cluster::host_mut(&mut observed, "1").certificates.values_mut() {
             ROOT_USER.clone_into(&mut certificate.common_name);
         }
         assert!(passes(&observed));

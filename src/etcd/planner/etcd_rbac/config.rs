@@ -1,9 +1,6 @@
 //! The attributes of `etcd_rbac`.
 
-#![allow(
-    missing_docs,
-    reason = "the doc comments of a model are the descriptions in its schema"
-)]
+#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
 
 use std::collections::BTreeMap;
 
@@ -20,20 +17,28 @@ use crate::config::{
 /// The permissions of a role, each as a map of strings.
 type Permissions = List<BTreeMap<String, Attr<String>>>;
 
-const NODES: &str = "The hosts of the members, under the cluster's node keys. Default: the cluster's hosts, with their SSH settings.";
+const NODES: &str = "The hosts of the members, under the cluster's node keys. Default: the \
+                     cluster's hosts, with their SSH settings.";
 
-/// Manages all users and roles of a cluster, and enables authentication. The changes are made from a member's host, so
-/// the machine that runs the apply needs no access to etcd's ports. See the [RBAC guide](../guides/authentication.md).
+/// Manages all users and roles of a cluster, and enables authentication. The changes are made from
+/// a member's host, so the machine that runs the apply needs no access to etcd's ports. See the
+/// [RBAC guide](../guides/authentication.md).
 ///
-/// The resource is authoritative: it deletes users, roles and permissions that it does not list, except the user `root`
-/// and the role `root`. Use only one for each cluster.
+/// The resource is authoritative: it deletes users, roles and permissions that it does not list,
+/// except the user `root` and the role `root`. Use only one for each cluster.
 ///
-/// ~> **Note:** Destroying this resource changes nothing in etcd. To disable authentication, apply `enabled = false`.
+/// ~> **Note:** Destroying this resource changes nothing in etcd. To disable authentication, apply
+/// `enabled = false`.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct Config {
-    #[tf(description = format!("The cluster, which must have `admin_user = \"root\"`. {CLUSTER_REFERENCE}"))]
+    #[tf(
+        description = format!(
+            "The cluster, which must have `admin_user = \"root\"`. {CLUSTER_REFERENCE}"
+        )
+    )]
     pub cluster: Attr<ClusterHandle>,
-    /// Whether authentication is enabled. If `false`, users and roles exist but etcd does not enforce them. Default: `true`.
+    /// Whether authentication is enabled. If `false`, users and roles exist but etcd does not
+    /// enforce them. Default: `true`.
     #[tf(optional)]
     pub enabled: Attr<bool>,
     #[tf(optional, computed, description = describe_nodes(NODES, &[MACHINE]))]
@@ -48,8 +53,8 @@ pub struct Config {
     /// The passwords of `users` that have one, 1 to 72 bytes long.
     #[tf(optional, sensitive, write_only)]
     pub passwords: Map<String>,
-    /// An arbitrary string for each entry of `passwords`. The password is set when the user is created and when this value
-    /// changes.
+    /// An arbitrary string for each entry of `passwords`. The password is set when the user is
+    /// created and when this value changes.
     #[tf(optional)]
     pub password_versions: Map<String>,
     #[tf(flatten)]
@@ -87,11 +92,12 @@ pub struct PermissionConfig {
     pub range_end: Attr<String>,
 }
 
-/// A user. The label is its name. A client authenticates as this user with a certificate that has this `common_name`, or
-/// with the password.
+/// A user. The label is its name. A client authenticates as this user with a certificate that has
+/// this `common_name`, or with the password.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct UserConfig {
-    /// Labels of `role` blocks, or `root` for all permissions, including changes to users and members.
+    /// Labels of `role` blocks, or `root` for all permissions, including changes to users and
+    /// members.
     pub roles: Attr<RoleNames>,
     /// The password, 1 to 72 bytes long. Requires `password_version`.
     #[tf(optional, sensitive, write_only)]
@@ -121,10 +127,7 @@ impl Data for RoleNames {
 
 impl UserConfig {
     pub(super) fn with_roles<'a>(roles: impl Iterator<Item = &'a str>) -> Self {
-        Self {
-            roles: RoleNames(roles.map(Attr::from).collect()).into(),
-            ..Self::default()
-        }
+        Self { roles: RoleNames(roles.map(Attr::from).collect()).into(), ..Self::default() }
     }
 
     pub(super) fn role_names(&self) -> impl Iterator<Item = &String> {
@@ -136,11 +139,7 @@ impl UserConfig {
 impl Config {
     /// Names the resource in diagnostics.
     pub fn what(&self) -> String {
-        match self
-            .cluster
-            .known()
-            .and_then(|cluster| cluster.name.known())
-        {
+        match self.cluster.known().and_then(|cluster| cluster.name.known()) {
             Some(name) => format!("RBAC of cluster {name}"),
             None => "RBAC".to_owned(),
         }

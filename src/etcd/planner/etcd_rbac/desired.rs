@@ -23,8 +23,9 @@ pub struct Desired {
 }
 
 impl Desired {
-    /// Validates a configuration, plan or state. If it has errors, the result contains its valid parts, so that an imported
-    /// state can be compared too. Returns `None` if anything but a password is unknown.
+    /// Validates a configuration, plan or state. If it has errors, the result contains its valid
+    /// parts, so that an imported state can be compared too. Returns `None` if anything but a
+    /// password is unknown.
     pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
         config.check_maps(problems);
         let (roles, mut users) = (config.all_roles(), config.all_users());
@@ -46,10 +47,7 @@ impl Desired {
             let path = config.user_path(name);
             check_name(Config::USER, name, &path, problems);
             check_user(name, user, &desired.rules, &path, problems);
-            desired
-                .rules
-                .users
-                .insert(name.clone(), user.role_names().cloned().collect());
+            desired.rules.users.insert(name.clone(), user.role_names().cloned().collect());
             if let Some(version) = user.password_version.cloned() {
                 desired.password_versions.insert(name.clone(), version);
             }
@@ -66,13 +64,15 @@ pub(super) fn is_default_user(user: &str) -> bool {
 fn check_name(block: AttributeName, name: &str, path: &Path, problems: &mut Problems) {
     let detail = if name == ROOT_USER {
         format!(
-            "The provider manages the {block} root itself. Remove this block. Other users can have roles = [\"root\"]."
+            "The provider manages the {block} root itself. Remove this block. Other users can \
+             have roles = [\"root\"]."
         )
     } else if name.is_empty() || name.chars().any(char::is_control) {
         format!("{name:?} is empty or contains control characters. Choose another name.")
     } else if block == Config::USER && role::is_reserved(name) && !is_default_user(name) {
         format!(
-            "Names under etcd.internal identify members and CAs, so \"{name}\" cannot be a user. Choose another name."
+            "Names under etcd.internal identify members and CAs, so \"{name}\" cannot be a user. \
+             Choose another name."
         )
     } else {
         return;
@@ -83,9 +83,19 @@ fn check_name(block: AttributeName, name: &str, path: &Path, problems: &mut Prob
 fn check_user(name: &str, user: &UserConfig, rules: &Rules, path: &Path, problems: &mut Problems) {
     for role in user.role_names() {
         if role == ROOT_USER && is_default_user(name) {
-            problems.error(path.clone(), "The default user cannot have the role root", format!("Every client certificate without its own common_name, and every certificate from may_issue, \
-                     authenticates as {name}.")).hint("To let these clients access all keys, give the user a role with \
-                     prefix = \"\".");
+            problems
+                .error(
+                    path.clone(),
+                    "The default user cannot have the role root",
+                    format!(
+                        "Every client certificate without its own common_name, and every \
+                         certificate from may_issue, authenticates as {name}."
+                    ),
+                )
+                .hint(
+                    "To let these clients access all keys, give the user a role with prefix = \
+                     \"\".",
+                );
         } else if role != ROOT_USER && !rules.roles.contains_key(role) {
             let near = nearest(role, rules.roles.keys().map(String::as_str));
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));
@@ -122,17 +132,11 @@ fn read_role(
 
 fn read_permission(block: &PermissionConfig) -> Result<Permission, String> {
     let given = block.access.or_default();
-    let access = Access::ALL
-        .into_iter()
-        .find(|access| access.as_str() == given);
+    let access = Access::ALL.into_iter().find(|access| access.as_str() == given);
     let access = access.ok_or_else(|| {
         format!("has access = {given:?}. Use \"read\", \"write\" or \"readwrite\"")
     })?;
-    let keys = match (
-        block.prefix.as_deref(),
-        block.key.as_deref(),
-        block.range_end.as_deref(),
-    ) {
+    let keys = match (block.prefix.as_deref(), block.key.as_deref(), block.range_end.as_deref()) {
         (Some(prefix), None, None) => Keys::with_prefix(prefix),
         (None, Some(""), _) => {
             return Err("has an empty key. For all keys, use prefix = \"\"".to_owned());
@@ -142,10 +146,9 @@ fn read_permission(block: &PermissionConfig) -> Result<Permission, String> {
                 "is empty, because range_end {end:?} does not sort after key {key:?}"
             ));
         }
-        (None, Some(key), end) => Keys {
-            key: key.into(),
-            range_end: end.unwrap_or_default().into(),
-        },
+        (None, Some(key), end) => {
+            Keys { key: key.into(), range_end: end.unwrap_or_default().into() }
+        }
         _ => return Err("must set either prefix, or key with an optional range_end".to_owned()),
     };
     Ok(Permission { keys, access })
@@ -159,11 +162,7 @@ mod tests {
     fn errors(config: &Config) -> Vec<String> {
         let mut problems = Problems::default();
         Desired::read(config, &mut problems);
-        problems
-            .0
-            .into_iter()
-            .map(|problem| problem.summary)
-            .collect()
+        problems.0.into_iter().map(|problem| problem.summary).collect()
     }
 
     #[test]
@@ -171,26 +170,17 @@ mod tests {
         for (user, expected) in [
             ("root: a", "Invalid user name"),
             ("k8s.server.etcd.internal: a", "Invalid user name"),
-            (
-                "k8s.client.etcd.internal: root",
-                "The default user cannot have the role root",
-            ),
+            ("k8s.client.etcd.internal: root", "The default user cannot have the role root"),
             ("app: b", "Unknown role"),
         ] {
             assert_eq!(errors(&config(&["a:"], &[user])), [expected], "{user}");
         }
         assert_eq!(errors(&config(&["root:"], &[])), ["Invalid role name"]);
         assert_eq!(
-            errors(&config(
-                &["a:"],
-                &["ops: root", "k8s.client.etcd.internal: a"]
-            )),
+            errors(&config(&["a:"], &["ops: root", "k8s.client.etcd.internal: a"])),
             [""; 0]
         );
-        assert_eq!(
-            errors(&config(&["a: read=/a write=/a"], &[])),
-            ["Invalid permission"]
-        );
+        assert_eq!(errors(&config(&["a: read=/a write=/a"], &[])), ["Invalid permission"]);
     }
 
     #[test]
@@ -202,9 +192,7 @@ mod tests {
                 key: key.into(),
                 range_end: range_end.into(),
             };
-            read_permission(&block)
-                .ok()
-                .map(|permission| permission.keys.to_string())
+            read_permission(&block).ok().map(|permission| permission.keys.to_string())
         };
         for (block, expected) in [
             ([Some(""), None, None], Some("all keys")),

@@ -24,12 +24,7 @@ pub(super) fn config(roles: &[&str], users: &[&str]) -> Config {
     };
     let role = |line: &&str| {
         let (name, words) = split(line);
-        (
-            name,
-            RoleConfig {
-                permission: words.map(permission).collect(),
-            },
-        )
+        (name, RoleConfig { permission: words.map(permission).collect() })
     };
     let user = |line: &&str| {
         let (name, words) = split(line);

@@ -15,21 +15,15 @@ impl Config {
         let role = |permissions: &BTreeSet<Permission>| RoleConfig {
             permission: permissions.iter().filter_map(permission_block).collect(),
         };
-        self.user = rules
-            .users
-            .iter()
-            .map(|(name, roles)| (name, user(roles)))
-            .collect();
-        self.role = rules
-            .roles
-            .iter()
-            .map(|(name, permissions)| (name, role(permissions)))
-            .collect();
+        self.user = rules.users.iter().map(|(name, roles)| (name, user(roles))).collect();
+        self.role =
+            rules.roles.iter().map(|(name, permissions)| (name, role(permissions))).collect();
         self.enabled = (!rules.is_enabled).then_some(false).into();
     }
 }
 
-/// Returns `None` for keys that are not UTF-8. No configuration can express them, so they are reported as drift.
+/// Returns `None` for keys that are not UTF-8. No configuration can express them, so they are
+/// reported as drift.
 fn permission_block(Permission { keys, access }: &Permission) -> Option<PermissionConfig> {
     let (mut key, mut range_end) = (None, None);
     if keys.prefix().is_none() {

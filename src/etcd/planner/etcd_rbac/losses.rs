@@ -12,27 +12,35 @@ use super::{
     step::Step,
 };
 
-/// Warns about what the `steps` from `before` to `after` mean for clients. `what` names the resource.
+/// Warns about what the `steps` from `before` to `after` mean for clients. `what` names the
+/// resource.
 pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems: &mut Problems) {
     if steps.contains(&Step::Disable) {
         problems.warning(
             Config::ENABLED,
             format!("{what}: authentication will be disabled"),
-            "Every client with a certificate for this cluster can then read and write all keys, and change users and roles.",
+            "Every client with a certificate for this cluster can then read and write all keys, \
+             and change users and roles.",
         );
     }
     let losses = losses(before, after, steps);
     if !losses.is_empty() {
         let lines: Vec<String> = losses.iter().map(|loss| format!("  - {loss}")).collect();
-        problems.warning(
-            Path::NONE,
-            format!("{what}: clients will lose access"),
-            // etcd authorises a watch only when it is created (`recvLoop` in `v3rpc/watch.go`).
-            format!(
-                "{}\nOpen watches continue to receive new values until their clients reconnect.",
-                lines.join("\n")
-            ),
-        ).hint("To end them, change restart_trigger of the etcd_cluster in a later apply, which restarts the members one at a time.");
+        problems
+            .warning(
+                Path::NONE,
+                format!("{what}: clients will lose access"),
+                // etcd authorises a watch only when it is created (`recvLoop` in `v3rpc/watch.go`).
+                format!(
+                    "{}\nOpen watches continue to receive new values until their clients \
+                     reconnect.",
+                    lines.join("\n")
+                ),
+            )
+            .hint(
+                "To end them, change restart_trigger of the etcd_cluster in a later apply, which \
+                 restarts the members one at a time.",
+            );
     }
 }
 
@@ -42,9 +50,8 @@ fn losses(before: &Rules, after: &Rules, steps: &[Step]) -> Vec<String> {
         (false, true) => on_enabling(after),
         (true, true) => {
             let users = before.users.keys();
-            let mut losses: Vec<String> = users
-                .flat_map(|user| of_user(user, before, after))
-                .collect();
+            let mut losses: Vec<String> =
+                users.flat_map(|user| of_user(user, before, after)).collect();
             for step in steps {
                 if let Step::SetPassword { user } | Step::RemovePassword { user } = step {
                     losses.push(format!(
@@ -68,15 +75,8 @@ fn on_enabling(after: &Rules) -> Vec<String> {
                 .to_owned(),
         );
     }
-    for user in after
-        .users
-        .keys()
-        .filter(|user| !is_administrator(user, after))
-    {
-        let kept: Vec<String> = permissions(user, after)
-            .iter()
-            .map(ToString::to_string)
-            .collect();
+    for user in after.users.keys().filter(|user| !is_administrator(user, after)) {
+        let kept: Vec<String> = permissions(user, after).iter().map(ToString::to_string).collect();
         losses.push(if kept.is_empty() {
             format!("user {user:?} keeps no access")
         } else {
@@ -101,10 +101,7 @@ fn of_user(user: &str, before: &Rules, after: &Rules) -> Vec<String> {
     for Permission { keys, access } in permissions(user, before) {
         for lost in [Access::Read, Access::Write] {
             if access.includes(lost) && !covers(&kept, lost, keys) {
-                losses.push(format!(
-                    "user {user:?} loses {} access within {keys}",
-                    lost.as_str()
-                ));
+                losses.push(format!("user {user:?} loses {} access within {keys}", lost.as_str()));
             }
         }
     }
@@ -112,19 +109,13 @@ fn of_user(user: &str, before: &Rules, after: &Rules) -> Vec<String> {
 }
 
 fn is_administrator(user: &str, rules: &Rules) -> bool {
-    rules
-        .users
-        .get(user)
-        .is_some_and(|roles| roles.contains(ROOT_USER))
+    rules.users.get(user).is_some_and(|roles| roles.contains(ROOT_USER))
 }
 
 /// The permissions of all roles of a user, ordered by their first key.
 fn permissions<'a>(user: &str, rules: &'a Rules) -> BTreeSet<&'a Permission> {
     let granted = rules.users.get(user).into_iter().flatten();
-    granted
-        .filter_map(|role| rules.roles.get(role))
-        .flatten()
-        .collect()
+    granted.filter_map(|role| rules.roles.get(role)).flatten().collect()
 }
 
 /// Whether `permissions` together allow `access` to all of `keys`.
@@ -150,11 +141,8 @@ mod tests {
 
     #[test]
     fn enabling_lists_what_each_user_keeps() {
-        let after = desired(
-            &["a: readwrite=/a/ read=/b/"],
-            &["app: a", "idle:", "ops: root"],
-        )
-        .rules;
+        let after =
+            desired(&["a: readwrite=/a/ read=/b/"], &["app: a", "idle:", "ops: root"]).rules;
         expect![[r#"
             every client loses all access, unless it authenticates as a user of this resource
             this includes all certificates with the default common name, and those from may_issue
@@ -181,10 +169,7 @@ mod tests {
     #[test]
     fn a_loss_of_access_says_how_to_end_open_watches() {
         let after = desired(&["a: read=/a/"], &["app:"]).rules;
-        for before in [
-            Rules::default(),
-            desired(&["a: read=/a/"], &["app: a"]).rules,
-        ] {
+        for before in [Rules::default(), desired(&["a: read=/a/"], &["app: a"]).rules] {
             let mut problems = Problems::default();
             warn("", &before, &after, &[], &mut problems);
             let detail = &problems.0[0].detail();

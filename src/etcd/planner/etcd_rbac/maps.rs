@@ -1,4 +1,5 @@
-//! The attributes that take roles and users from variables. Labelled blocks cannot be generated from those.
+//! The attributes that take roles and users from variables. Labelled blocks cannot be generated
+//! from those.
 
 use model::{Attr, Map, Model as _, Path, Problems, field::Field};
 
@@ -85,13 +86,13 @@ impl Config {
         }
         let is_missing =
             |name: &&String| !self.users.is_unknown() && self.users.entry(name).is_none();
-        for (map, entries) in [
-            (Self::PASSWORDS, &self.passwords),
-            (Self::PASSWORD_VERSIONS, &self.password_versions),
-        ] {
+        for (map, entries) in
+            [(Self::PASSWORDS, &self.passwords), (Self::PASSWORD_VERSIONS, &self.password_versions)]
+        {
             for name in keys(entries).filter(is_missing) {
                 let cause = format!(
-                    "{map} has an entry for {name:?}, but users does not. Add the user, or remove the entry."
+                    "{map} has an entry for {name:?}, but users does not. Add the user, or remove \
+                     the entry."
                 );
                 problems.error(map, "Unknown user", cause);
             }
@@ -128,11 +129,7 @@ mod tests {
         let (desired, place) = read(&valid);
         let desired = desired.expect("known values");
         assert_eq!(
-            (
-                desired.rules.roles["app"].len(),
-                desired.password_versions["app"].as_str(),
-                place
-            ),
+            (desired.rules.roles["app"].len(), desired.password_versions["app"].as_str(), place),
             (1, "1", None)
         );
         for (values, place) in [

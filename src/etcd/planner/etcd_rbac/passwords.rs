@@ -21,8 +21,9 @@ impl Config {
             let is_known = !password.is_unknown() && !version.is_unknown();
             let detail = if is_known && password.is_null() != version.is_null() {
                 format!(
-                    "User {name:?} must set both password and password_version, or neither. The password is not stored, so only \
-                     a new password_version shows that it has changed."
+                    "User {name:?} must set both password and password_version, or neither. The \
+                     password is not stored, so only a new password_version shows that it has \
+                     changed."
                 )
             } else if password
                 .known()

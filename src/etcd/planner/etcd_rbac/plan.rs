@@ -8,7 +8,8 @@ use super::{
     step::Step,
 };
 
-/// The ordered steps from `observed` to `desired`. `applied` has the versions of the passwords that were last set.
+/// The ordered steps from `observed` to `desired`. `applied` has the versions of the passwords that
+/// were last set.
 pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step> {
     let rules = &desired.rules;
     let mut steps = Vec::new();
@@ -42,15 +43,9 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
             });
         }
     }
-    let users = observed
-        .users
-        .keys()
-        .filter(|user| !rules.users.contains_key(*user));
+    let users = observed.users.keys().filter(|user| !rules.users.contains_key(*user));
     steps.extend(users.cloned().map(|user| Step::DeleteUser { user }));
-    let unlisted = observed
-        .roles
-        .keys()
-        .filter(|role| !rules.roles.contains_key(*role));
+    let unlisted = observed.roles.keys().filter(|role| !rules.roles.contains_key(*role));
     steps.extend(unlisted.cloned().map(|role| Step::DeleteRole { role }));
     steps.sort();
     // etcd can store several permissions for the same keys.
@@ -58,8 +53,8 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
     steps
 }
 
-/// The steps that [`plan`] cannot derive, because etcd does not reveal passwords. A user that the plan announced as new may
-/// exist with any password, and so may every user of a restored backup.
+/// The steps that [`plan`] cannot derive, because etcd does not reveal passwords. A user that the
+/// plan announced as new may exist with any password, and so may every user of a restored backup.
 pub fn unobservable(
     desired: &Desired,
     observed: &Rules,
@@ -67,9 +62,7 @@ pub fn unobservable(
     is_restored: bool,
 ) -> Vec<Step> {
     let is_new = |name: &String| {
-        announced
-            .iter()
-            .any(|step| matches!(step, Step::CreateUser { user, .. } if user == name))
+        announced.iter().any(|step| matches!(step, Step::CreateUser { user, .. } if user == name))
     };
     let users = desired
         .rules
@@ -84,9 +77,7 @@ pub fn unobservable(
         }
     });
     // Enabling also removes the password of root.
-    passwords
-        .chain(announced.contains(&Step::Enable).then_some(Step::Enable))
-        .collect()
+    passwords.chain(announced.contains(&Step::Enable).then_some(Step::Enable)).collect()
 }
 
 fn plan_role(
@@ -96,30 +87,22 @@ fn plan_role(
     steps: &mut Vec<Step>,
 ) {
     if observed.is_none() {
-        steps.push(Step::CreateRole {
-            role: name.to_owned(),
-        });
+        steps.push(Step::CreateRole { role: name.to_owned() });
     }
     let held = || observed.into_iter().flatten();
     for permission in desired {
-        let same_keys: Vec<&Permission> = held()
-            .filter(|other| other.keys == permission.keys)
-            .collect();
+        let same_keys: Vec<&Permission> =
+            held().filter(|other| other.keys == permission.keys).collect();
         let (role, permission) = (name.to_owned(), permission.clone());
-        if same_keys
-            .iter()
-            .any(|other| !permission.access.includes(other.access))
-        {
+        if same_keys.iter().any(|other| !permission.access.includes(other.access)) {
             steps.push(Step::Restrict { role, permission });
         } else if !same_keys.contains(&&permission) {
             steps.push(Step::Grant { role, permission });
         }
     }
-    for extra in held().filter(|other| {
-        desired
-            .iter()
-            .all(|permission| permission.keys != other.keys)
-    }) {
+    for extra in
+        held().filter(|other| desired.iter().all(|permission| permission.keys != other.keys))
+    {
         let (role, keys) = (name.to_owned(), extra.keys.clone());
         steps.push(Step::Revoke { role, keys });
     }
@@ -140,11 +123,7 @@ mod tests {
 
     fn planned(desired: &Desired, observed: &Rules, applied: &Versions) -> String {
         let steps = plan(desired, observed, applied);
-        steps
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join("\n")
+        steps.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
     }
 
     #[test]
@@ -169,15 +148,10 @@ mod tests {
 
     #[test]
     fn grants_access_before_it_removes_any() {
-        let observed = desired(
-            &["a: readwrite=/a/ read=/b/ read=/c/", "old:"],
-            &["app: a old", "gone: a"],
-        )
-        .rules;
-        let desired = desired(
-            &["a: read=/a/ readwrite=/b/", "new: write=/a/"],
-            &["app: a new"],
-        );
+        let observed =
+            desired(&["a: readwrite=/a/ read=/b/ read=/c/", "old:"], &["app: a old", "gone: a"])
+                .rules;
+        let desired = desired(&["a: read=/a/ readwrite=/b/", "new: write=/a/"], &["app: a new"]);
         expect![[r#"
             create role new
             grant role a readwrite access to prefix "/b/"
@@ -216,17 +190,12 @@ mod tests {
     fn a_creation_over_existing_users_replaces_their_passwords() {
         let desired = desired(&["a: read=/"], &["app: a"]);
         let announced = plan(&desired, &Rules::default(), &Versions::new());
-        let removal = || Step::RemovePassword {
-            user: "app".to_owned(),
-        };
+        let removal = || Step::RemovePassword { user: "app".to_owned() };
         assert_eq!(
             unobservable(&desired, &desired.rules, &announced, false),
             [removal(), Step::Enable]
         );
-        assert_eq!(
-            unobservable(&desired, &desired.rules, &[], true),
-            [removal()]
-        );
+        assert_eq!(unobservable(&desired, &desired.rules, &[], true), [removal()]);
         assert_eq!(unobservable(&desired, &desired.rules, &[], false), []);
     }
 }

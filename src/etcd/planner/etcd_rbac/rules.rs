@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 /// The `range_end` of a range that has no end. It is also the lowest possible key.
 const UNBOUNDED: &[u8] = b"\0";
 
-/// Everything that decides who may access a cluster, except for passwords, which etcd does not reveal.
+/// Everything that decides who may access a cluster, except for passwords, which etcd does not
+/// reveal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rules {
     /// Whether authentication is enabled.
@@ -42,12 +43,7 @@ pub struct Permission {
 
 impl fmt::Display for Permission {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            formatter,
-            "{} access to {}",
-            self.access.as_str(),
-            self.keys
-        )
+        write!(formatter, "{} access to {}", self.access.as_str(), self.keys)
     }
 }
 
@@ -91,25 +87,17 @@ impl Keys {
     pub(super) fn with_prefix(prefix: &str) -> Self {
         let mut range_end = prefix.as_bytes().to_vec();
         let Some(last) = range_end.last_mut() else {
-            return Self {
-                key: UNBOUNDED.to_vec(),
-                range_end: UNBOUNDED.to_vec(),
-            };
+            return Self { key: UNBOUNDED.to_vec(), range_end: UNBOUNDED.to_vec() };
         };
         // UTF-8 never contains the byte 0xff.
         *last += 1;
-        Self {
-            key: prefix.into(),
-            range_end,
-        }
+        Self { key: prefix.into(), range_end }
     }
 
     /// The prefix that selects exactly these keys, if there is one.
     pub fn prefix(&self) -> Option<&str> {
         let candidates = [str::from_utf8(&self.key).ok()?, ""];
-        candidates
-            .into_iter()
-            .find(|prefix| *self == Self::with_prefix(prefix))
+        candidates.into_iter().find(|prefix| *self == Self::with_prefix(prefix))
     }
 
     /// The first key after the range; `None` if it has no end.

@@ -4,8 +4,9 @@ use std::fmt;
 
 use super::rules::{Keys, Permission};
 
-/// One step. Each step can safely be repeated. The variants are declared in the order in which they run, so that access is
-/// granted before any is removed, and authentication is enabled only when all users exist.
+/// One step. Each step can safely be repeated. The variants are declared in the order in which they
+/// run, so that access is granted before any is removed, and authentication is enabled only when
+/// all users exist.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
@@ -28,7 +29,8 @@ pub enum Step {
         user: String,
         role: String,
     },
-    /// Replaces the role's permission for the same keys, which allowed something that this one does not.
+    /// Replaces the role's permission for the same keys, which allowed something that this one does
+    /// not.
     Restrict {
         role: String,
         permission: Permission,

@@ -18,7 +18,8 @@ use crate::{
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
-/// How long before the root or the intermediate expires the warning starts. Distributing a new root takes weeks.
+/// How long before the root or the intermediate expires the warning starts. Distributing a new root
+/// takes weeks.
 const EXPIRY_WARNING_MS: i64 = 90 * DAY_MS;
 
 /// The status of a CA.
@@ -34,7 +35,8 @@ pub struct Authority {
     pub host: String,
     /// The clusters and clients that use certificates from this CA.
     pub consumers: Vec<String>,
-    /// When the root or the intermediate expires, whichever is first. `None` if the CA was not observed.
+    /// When the root or the intermediate expires, whichever is first. `None` if the CA was not
+    /// observed.
     pub expires_at: Option<Timestamp>,
     /// Most severe first.
     pub problems: Vec<Symptom>,
@@ -65,10 +67,8 @@ impl Authority {
         }
         if let Some(end_ms) = expires_ms.filter(|end_ms| end_ms - now_ms < EXPIRY_WARNING_MS) {
             let days = usize::try_from((end_ms - now_ms) / DAY_MS).unwrap_or(0);
-            let sentence = format!(
-                "the root or intermediate certificate expires in {}",
-                count(days, "day")
-            );
+            let sentence =
+                format!("the root or intermediate certificate expires in {}", count(days, "day"));
             problems.push(Symptom::new(Health::Warning, Cause::Resource, sentence));
         }
         let problems = sorted(problems);
@@ -98,10 +98,7 @@ mod tests {
     #[test]
     fn an_unreachable_ca_is_unknown_and_a_stopped_one_is_critical() {
         let unreachable = authority(|_| ca::lost());
-        assert_eq!(
-            (unreachable.health, unreachable.problems.len()),
-            (Health::Unknown, 1)
-        );
+        assert_eq!((unreachable.health, unreachable.problems.len()), (Health::Unknown, 1));
         let stopped = authority(|mut host| {
             ca::stop(&mut host);
             ca::observation_of(host)

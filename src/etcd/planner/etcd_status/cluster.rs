@@ -115,27 +115,14 @@ impl Cluster {
             quota_bytes: desired.quota_bytes(),
             alarms: alarms.into_iter().collect(),
             next_expiry: next_expiry(desired, observed),
-            backups: dependents
-                .iter()
-                .filter_map(|dependent| dependent.backup.clone())
-                .collect(),
-            members: desired
-                .nodes
-                .keys()
-                .map(|key| member(desired, observed, key))
-                .collect(),
+            backups: dependents.iter().filter_map(|dependent| dependent.backup.clone()).collect(),
+            members: desired.nodes.keys().map(|key| member(desired, observed, key)).collect(),
             problems: Vec::new(),
             drift,
         };
-        let mut problems = problems::find(
-            &ClusterState::new(desired, observed),
-            cluster.database_bytes,
-        );
-        problems.extend(
-            dependents
-                .iter()
-                .flat_map(|dependent| dependent.problems.clone()),
-        );
+        let mut problems =
+            problems::find(&ClusterState::new(desired, observed), cluster.database_bytes);
+        problems.extend(dependents.iter().flat_map(|dependent| dependent.problems.clone()));
         cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);
         cluster
@@ -143,11 +130,7 @@ impl Cluster {
 
     /// `absent`, unless a host that could not be observed may know of a backup.
     pub fn without_backup(&self, absent: &'static str) -> &'static str {
-        if self.members.iter().any(|member| member.role == UNKNOWN) {
-            UNKNOWN
-        } else {
-            absent
-        }
+        if self.members.iter().any(|member| member.role == UNKNOWN) { UNKNOWN } else { absent }
     }
 
     /// The database size as a percentage of the quota.
@@ -198,12 +181,9 @@ fn next_expiry(desired: &Desired, observed: &Observed) -> Option<Expiry> {
         };
         Role::ALL.into_iter().filter_map(expiry).min()
     };
-    let hosts = desired
-        .nodes
-        .keys()
-        .filter_map(|key| match observed.hosts.get(key)? {
-            Fact::Known(host) => earliest_on_host(key, host),
-            Fact::Unknown(_) => None,
-        });
+    let hosts = desired.nodes.keys().filter_map(|key| match observed.hosts.get(key)? {
+        Fact::Known(host) => earliest_on_host(key, host),
+        Fact::Unknown(_) => None,
+    });
     hosts.min()
 }

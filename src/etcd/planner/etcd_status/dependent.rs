@@ -52,11 +52,7 @@ impl Dependent {
             let sentences = etcd_backup_schedule::drift_on(desired, observed, key).into_iter();
             sentences.map(move |sentence| Symptom::new(Health::Warning, on(node), sentence))
         });
-        let cause = match desired
-            .nodes
-            .iter()
-            .find(|(key, _)| observed.host(key).is_some())
-        {
+        let cause = match desired.nodes.iter().find(|(key, _)| observed.host(key).is_some()) {
             Some((_, node)) => on(node),
             None => Cause::BackupsUnknown(listing_command(desired)),
         };
@@ -76,8 +72,8 @@ impl Dependent {
         }
     }
 
-    /// Derives the status of a client certificate. Outside its validity period it is critical, because the cluster
-    /// rejects the client.
+    /// Derives the status of a client certificate. Outside its validity period it is critical,
+    /// because the cluster rejects the client.
     pub fn client_certificate(
         desired: &etcd_client_certificate::Desired,
         observed: &Observed,
@@ -97,10 +93,7 @@ impl Dependent {
             let sentences = desired.drift(&this_host).into_iter();
             drift.extend(sentences.map(|sentence| Symptom::new(health, Cause::Resource, sentence)));
         }
-        Self {
-            problems: problems(desired, observed, drift, Cause::Resource),
-            backup: None,
-        }
+        Self { problems: problems(desired, observed, drift, Cause::Resource), backup: None }
     }
 }
 
@@ -123,7 +116,8 @@ fn listing_command(desired: &etcd_backup_schedule::Desired) -> Option<String> {
     ))
 }
 
-/// The drift explains a `status` other than `ready`, so the status is reported only when there is no drift.
+/// The drift explains a `status` other than `ready`, so the status is reported only when there is
+/// no drift.
 fn problems<D: OnHosts>(
     desired: &D,
     observed: &Observed,
@@ -135,8 +129,5 @@ fn problems<D: OnHosts>(
         drift.push(Symptom::new(Health::Warning, cause, status));
     }
     let subject = format!("{} {}", D::WHAT, desired.name());
-    drift
-        .iter()
-        .map(|problem| problem.prefixed(&subject))
-        .collect()
+    drift.iter().map(|problem| problem.prefixed(&subject)).collect()
 }

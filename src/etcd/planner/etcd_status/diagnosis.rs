@@ -1,4 +1,5 @@
-//! The findings of `doctor`: the problems of one cluster, their likely causes, and what to do about each.
+//! The findings of `doctor`: the problems of one cluster, their likely causes, and what to do about
+//! each.
 
 use super::{
     cluster::Cluster,
@@ -14,11 +15,12 @@ use crate::{
     release::version,
 };
 
-/// The WAL fsync latency at which a disk counts as slow. etcd recommends less than 10 ms (`docs/op-guide/hardware.md`),
-/// and the nearest buckets of its histogram end at 8 and 16 ms.
+/// The WAL fsync latency at which a disk counts as slow. etcd recommends less than 10 ms
+/// (`docs/op-guide/hardware.md`), and the nearest buckets of its histogram end at 8 and 16 ms.
 pub const SLOW_FSYNC_MS: u32 = 16;
 
-/// The clock skew that starts to affect leases and certificates. It allows for hosts not being observed simultaneously.
+/// The clock skew that starts to affect leases and certificates. It allows for hosts not being
+/// observed simultaneously.
 const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 
 /// A problem, and what to do about it.
@@ -52,17 +54,12 @@ pub enum Action {
     OpenCaPort(u16),
 }
 
-/// Returns all findings, most severe first. `observed` has more facts than a plan collects: peer connectivity, the logs
-/// of failed units, and disk latency.
+/// Returns all findings, most severe first. `observed` has more facts than a plan collects: peer
+/// connectivity, the logs of failed units, and disk latency.
 pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]) -> Vec<Finding> {
-    let problems = Cluster::new(desired, observed, dependents)
-        .problems
-        .into_iter();
+    let problems = Cluster::new(desired, observed, dependents).problems.into_iter();
     let mut findings: Vec<Finding> = problems
-        .map(|problem| Finding {
-            action: action(desired, observed, &problem.cause),
-            problem,
-        })
+        .map(|problem| Finding { action: action(desired, observed, &problem.cause), problem })
         .collect();
     findings
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
@@ -79,20 +76,12 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
     }
     findings.extend(clock_skew(desired, observed));
     findings.extend(vulnerable_version(desired));
-    if dependents
-        .iter()
-        .all(|dependent| dependent.backup.is_none())
-    {
+    if dependents.iter().all(|dependent| dependent.backup.is_none()) {
         findings.push(if hosts(desired, observed).next().is_some() {
-            warning(
-                "the cluster has no enabled backup schedule: add an etcd_backup_schedule",
-                None,
-            )
+            warning("the cluster has no enabled backup schedule: add an etcd_backup_schedule", None)
         } else {
-            let command = format!(
-                "terraform-provider-etcd recover {} --bucket BUCKET",
-                desired.name
-            );
+            let command =
+                format!("terraform-provider-etcd recover {} --bucket BUCKET", desired.name);
             warning(
                 "the backups are unknown, because the hosts are unreachable",
                 Some(Action::Run(command)),
@@ -106,7 +95,8 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
 fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Action> {
     match cause {
         Cause::QuorumLost => Some(Action::RecoverQuorum),
-        // Each unreachable host has a finding of its own, and the diagnosis of a split brain includes the commands.
+        // Each unreachable host has a finding of its own, and the diagnosis of a split brain
+        // includes the commands.
         Cause::HostsUnreachable | Cause::SplitBrain => None,
         Cause::Node(key) if observed.host(key).is_none() => {
             Some(Action::CheckSsh(desired.nodes.get(key)?.host.clone()))
@@ -121,17 +111,11 @@ fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Actio
 }
 
 fn warning(sentence: impl Into<String>, action: Option<Action>) -> Finding {
-    Finding {
-        problem: Symptom::new(Health::Warning, Cause::Resource, sentence),
-        action,
-    }
+    Finding { problem: Symptom::new(Health::Warning, Cause::Resource, sentence), action }
 }
 
 fn inspect(desired: &Desired, key: &NodeKey, command: impl Into<String>) -> Action {
-    Action::Inspect {
-        host: desired.nodes[key].host.clone(),
-        command: command.into(),
-    }
+    Action::Inspect { host: desired.nodes[key].host.clone(), command: command.into() }
 }
 
 fn hosts<'a>(
@@ -169,11 +153,8 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
 
 fn unreachable_ca(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
     (!host.ca_error.is_empty()).then(|| {
-        let sentence = format!(
-            "{} cannot renew its certificates: {}",
-            desired.label(key),
-            host.ca_error
-        );
+        let sentence =
+            format!("{} cannot renew its certificates: {}", desired.label(key), host.ca_error);
         warning(sentence, Some(Action::OpenCaPort(desired.issuer.port)))
     })
 }
@@ -189,10 +170,7 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Finding> {
             duration(skew_ms),
             desired.label(key)
         );
-        warning(
-            sentence,
-            Some(inspect(desired, key, "timedatectl timesync-status")),
-        )
+        warning(sentence, Some(inspect(desired, key, "timedatectl timesync-status")))
     })
 }
 

@@ -15,10 +15,7 @@ pub(super) fn schedule() -> Dependent {
             schedule: "k8s".to_owned(),
             verified_at: Some(Timestamp(NOW_MS - 25 * 60_000)),
             location: "s3://acme-backups/k8s/".to_owned(),
-            recovery_point: Some(super::RecoveryPoint {
-                at: Timestamp(0),
-                revision: 1,
-            }),
+            recovery_point: Some(super::RecoveryPoint { at: Timestamp(0), revision: 1 }),
         }),
     }
 }

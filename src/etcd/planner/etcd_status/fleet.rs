@@ -37,13 +37,7 @@ impl Fleet {
         let health = clusters.iter().map(|cluster| cluster.health);
         let health = health.chain(authorities.iter().map(|authority| authority.health));
         let health = health.chain([worst(&problems)]).max().unwrap_or_default();
-        Self {
-            health,
-            seen_at,
-            clusters,
-            authorities,
-            problems,
-        }
+        Self { health, seen_at, clusters, authorities, problems }
     }
 
     /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.

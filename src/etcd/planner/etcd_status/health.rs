@@ -84,13 +84,10 @@ pub struct Symptom {
 }
 
 impl Symptom {
-    /// Replaces control characters, because the sentence may quote a host and is printed to a terminal.
+    /// Replaces control characters, because the sentence may quote a host and is printed to a
+    /// terminal.
     pub fn new(health: Health, cause: Cause, sentence: impl Into<String>) -> Self {
-        Self {
-            health,
-            cause,
-            sentence: sentence.into().replace(char::is_control, " "),
-        }
+        Self { health, cause, sentence: sentence.into().replace(char::is_control, " ") }
     }
 
     /// The same problem, with its subject in front of the sentence.

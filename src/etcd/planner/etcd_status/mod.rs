@@ -1,7 +1,7 @@
 //! The health of clusters and CAs, derived from the same facts as a plan.
 //!
-//! The `presentation` crate renders these types. Their serialized form is the output of `status --json`, so field names
-//! are part of the public interface.
+//! The `presentation` crate renders these types. Their serialized form is the output of `status
+//! --json`, so field names are part of the public interface.
 
 mod authority;
 mod backups;

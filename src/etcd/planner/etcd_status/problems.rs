@@ -20,22 +20,20 @@ pub(super) fn find(state: &ClusterState<'_>, database_bytes: u64) -> Vec<Symptom
     problems.extend(unavailability(state));
     problems.extend(alarms(state));
     if is_open(state) {
-        let sentence = "authentication is disabled and clients need no certificate, so anyone can read and write all \
-                        keys; apply the cluster's etcd_rbac";
+        let sentence = "authentication is disabled and clients need no certificate, so anyone can \
+                        read and write all keys; apply the cluster's etcd_rbac";
         problems.push(Symptom::new(Health::Critical, Cause::Resource, sentence));
     }
 
     let mut warnings = state.unresolved_names(None);
     for member in state.unknown_members() {
-        warnings.push(format!(
-            "{} is not in the configuration",
-            member_label(member)
-        ));
+        warnings.push(format!("{} is not in the configuration", member_label(member)));
     }
     let used = percent(database_bytes, state.desired.quota_bytes());
     if used >= NEARLY_FULL_PERCENT {
         warnings.push(format!(
-            "the database uses {used}% of its {} quota; etcd rejects writes when the quota is exceeded",
+            "the database uses {used}% of its {} quota; etcd rejects writes when the quota is \
+             exceeded",
             size(state.desired.quota_bytes())
         ));
     }
@@ -131,9 +129,7 @@ mod tests {
 
     fn rated(change: impl Fn(&mut Observed)) -> Vec<(Health, Cause)> {
         let problems = cluster(change).problems.into_iter();
-        problems
-            .map(|problem| (problem.health, problem.cause))
-            .collect()
+        problems.map(|problem| (problem.health, problem.cause)).collect()
     }
 
     #[test]
@@ -141,10 +137,7 @@ mod tests {
         assert_eq!(rated(|_| {}), []);
         for fail in [stop, lose] {
             let problems = rated(|observed| fail(observed, "2"));
-            assert!(
-                matches!(problems[..], [(Health::Warning, _)]),
-                "{problems:?}"
-            );
+            assert!(matches!(problems[..], [(Health::Warning, _)]), "{problems:?}");
         }
     }
 
@@ -187,14 +180,8 @@ mod tests {
         let [alarm, quota] = &full.problems[..] else {
             panic!("{:?}", full.problems);
         };
-        assert!(
-            alarm.sentence.contains("raised a NOSPACE alarm"),
-            "{alarm:?}"
-        );
-        assert!(
-            quota.sentence.contains("100% of its 2 GiB quota"),
-            "{quota:?}"
-        );
+        assert!(alarm.sentence.contains("raised a NOSPACE alarm"), "{alarm:?}");
+        assert!(quota.sentence.contains("100% of its 2 GiB quota"), "{quota:?}");
     }
 
     #[test]

@@ -38,16 +38,20 @@ pub(super) fn admit(
         let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
         let is_restored =
             desired.root_fingerprint.is_some() && desired.root_fingerprint.as_ref() == root;
-        if !is_restored
-            && host
-                .files
-                .get(&directory)
-                .is_some_and(|file| file.populated)
-        {
-            problems.error(Config::INSTANCE, format!("{directory} on {} is not empty", node.host), "The directory belongs to another CA, or to a CA that is missing from the host's \
-                 ledger. Nothing was changed.").hint("To run a second CA on this host, set an \
-                 instance name, such as instance = \"b\", and a different port. To keep that CA's root, set \
-                 instance and take_over_unit. If the ledger was lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA.");
+        if !is_restored && host.files.get(&directory).is_some_and(|file| file.populated) {
+            problems
+                .error(
+                    Config::INSTANCE,
+                    format!("{directory} on {} is not empty", node.host),
+                    "The directory belongs to another CA, or to a CA that is missing from the \
+                     host's ledger. Nothing was changed.",
+                )
+                .hint(
+                    "To run a second CA on this host, set an instance name, such as instance = \
+                     \"b\", and a different port. To keep that CA's root, set instance and \
+                     take_over_unit. If the ledger was lost, restore \
+                     /var/lib/etcd-node/ledger.json from a backup and import the CA.",
+                );
         }
         if let Some(fact) = host.ports.get(&desired.port)
             && ((fact.listening && !takeover::is_port_held(desired, host))
@@ -82,14 +86,8 @@ pub(super) fn admit(
 fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &mut Problems) {
     let path = root_path(&desired.name);
     let owner = host.files.get(&path).map_or("", |file| file.owner.as_str());
-    let trusted = host
-        .certificates
-        .get(&path)
-        .map_or("", |root| root.fingerprint.as_str());
-    let own = host
-        .ca
-        .as_ref()
-        .map_or("", |ca| ca.root_fingerprint.as_str());
+    let trusted = host.certificates.get(&path).map_or("", |root| root.fingerprint.as_str());
+    let own = host.ca.as_ref().map_or("", |ca| ca.root_fingerprint.as_str());
     // A new standby has no keys yet.
     let own = desired.root_fingerprint.as_deref().unwrap_or(own);
     if owner.is_empty() || trusted == own {

@@ -13,39 +13,19 @@ pub(super) fn refuse(
     problems: &mut Problems,
 ) {
     for (attribute, current, configured) in [
-        (
-            Common::NAME,
-            prior.name.to_string(),
-            desired.name.to_string(),
-        ),
+        (Common::NAME, prior.name.to_string(), desired.name.to_string()),
         (
             Config::INSTANCE,
-            prior
-                .instance
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
-            desired
-                .instance
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
+            prior.instance.as_ref().map(ToString::to_string).unwrap_or_default(),
+            desired.instance.as_ref().map(ToString::to_string).unwrap_or_default(),
         ),
         (
             Config::CERTIFICATE_DOMAIN,
             prior.certificate_domain.clone().unwrap_or_default(),
             desired.certificate_domain.clone().unwrap_or_default(),
         ),
-        (
-            Config::PORT,
-            prior.port.to_string(),
-            desired.port.to_string(),
-        ),
-        (
-            Config::PROVISIONER_NAME,
-            prior.provisioner.clone(),
-            desired.provisioner.clone(),
-        ),
+        (Config::PORT, prior.port.to_string(), desired.port.to_string()),
+        (Config::PROVISIONER_NAME, prior.provisioner.clone(), desired.provisioner.clone()),
     ] {
         if current != configured {
             problems.error(
@@ -65,8 +45,8 @@ pub(super) fn refuse(
             "The CA cannot move in one apply",
             "This change would remove every host that has the CA's keys. First add the new host \
              to nodes and apply, which copies the keys. Then set active_node to it and remove the \
-             old nodes. If those hosts are lost, add a restore block instead. A host that only has a new address \
-             is recognized once it can be observed there. Nothing was changed.",
+             old nodes. If those hosts are lost, add a restore block instead. A host that only \
+             has a new address is recognized once it can be observed there. Nothing was changed.",
         );
     }
 }
@@ -87,12 +67,7 @@ mod tests {
         let mut other = config();
         change(&mut other);
         let mut problems = Problems::default();
-        refuse(
-            &read(&config()),
-            &read(&other),
-            &Observed::default(),
-            &mut problems,
-        );
+        refuse(&read(&config()), &read(&other), &Observed::default(), &mut problems);
         let line = |problem: Problem| {
             assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
             format!("{}: {}", problem.path.dotted(), problem.summary)
@@ -109,10 +84,7 @@ mod tests {
         let port = check(|config| config.port = 9001.into());
         assert_eq!(port, ["port: port cannot be changed"]);
         let provisioner = check(|config| config.provisioner_name = "p".into());
-        assert_eq!(
-            provisioner,
-            ["provisioner_name: provisioner_name cannot be changed"]
-        );
+        assert_eq!(provisioner, ["provisioner_name: provisioner_name cannot be changed"]);
         let moved = check(|config| {
             config.common.nodes.get_mut("1").expect("a node").host = "10.0.1.20".to_owned();
         });
@@ -122,10 +94,7 @@ mod tests {
     #[test]
     fn allows_node_changes_while_one_node_keeps_the_keys() {
         let two = check(|config| {
-            let node = NodeConfig {
-                host: "10.0.1.20".to_owned(),
-                ..NodeConfig::default()
-            };
+            let node = NodeConfig { host: "10.0.1.20".to_owned(), ..NodeConfig::default() };
             config.common.nodes.insert("2".to_owned(), node);
             config.active_node = "2".into();
         });

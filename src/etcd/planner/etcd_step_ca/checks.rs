@@ -32,10 +32,7 @@ const CHECKS: [Check<View>; 18] = [
     row(CREATIONS, |view, problems| {
         admit(&view.desired, &view.observed, view.own_id(), problems);
     }),
-    row(
-        &[Stage::PlanCreation, Stage::PlanChange],
-        origin_checks::check_names,
-    ),
+    row(&[Stage::PlanCreation, Stage::PlanChange], origin_checks::check_names),
     row(CREATIONS, origin_checks::check_creation),
     row(&[Stage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),
@@ -91,20 +88,30 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
         let consumers = host.ca.as_ref().map(|ca| ca.consumers.join(", "));
         let label = desired.label(key);
         match consumers.filter(|consumers| !consumers.is_empty()) {
-            Some(consumers) => problems.error(Common::NAME, format!("An unfinished creation of CA {name} is in use"), format!("An apply by {} started to create it on {label} with different settings and \
-                     did not finish. It has issued certificates to {consumers}. Nothing was \
-                     changed.", journal.by)).hint("Restore the previous settings and apply to complete the \
-                     creation."),
-            None => { problems.warning(
-                Common::NAME,
-                format!("An unfinished creation of CA {name} will be removed first"),
-                format!(
-                    "An apply by {} started to create it on {label} with different settings and \
-                     did not finish. None of its certificates are in use. Its keys will be moved \
-                     to /etc/deleted on that host.",
-                    journal.by
-                ),
-            ); },
+            Some(consumers) => problems
+                .error(
+                    Common::NAME,
+                    format!("An unfinished creation of CA {name} is in use"),
+                    format!(
+                        "An apply by {} started to create it on {label} with different settings \
+                         and did not finish. It has issued certificates to {consumers}. Nothing \
+                         was changed.",
+                        journal.by
+                    ),
+                )
+                .hint("Restore the previous settings and apply to complete the creation."),
+            None => {
+                problems.warning(
+                    Common::NAME,
+                    format!("An unfinished creation of CA {name} will be removed first"),
+                    format!(
+                        "An apply by {} started to create it on {label} with different settings \
+                         and did not finish. None of its certificates are in use. Its keys will \
+                         be moved to /etc/deleted on that host.",
+                        journal.by
+                    ),
+                );
+            }
         }
     }
 }
@@ -157,10 +164,7 @@ mod tests {
         let forgotten = stages.map(|stage| summaries(stage, |_, host| host.owner = None).len());
         assert_eq!(forgotten, [1, 0, 1]);
         let theirs = |view: &mut View, _: &mut _| view.desired.id = "another".to_owned();
-        assert_eq!(
-            stages.map(|stage| summaries(stage, theirs).len()),
-            [1, 1, 0]
-        );
+        assert_eq!(stages.map(|stage| summaries(stage, theirs).len()), [1, 1, 0]);
         let new_root =
             |view: &mut View, _: &mut _| view.desired.root_fingerprint = Some("f00d".to_owned());
         assert_eq!(

@@ -1,9 +1,6 @@
 //! The model of `etcd_step_ca`.
 
-#![allow(
-    missing_docs,
-    reason = "the doc comments of a model are the descriptions in its schema"
-)]
+#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
 
 use model::{Attr, Block, List, Map, Model};
 
@@ -16,41 +13,44 @@ use crate::{
     },
 };
 
-/// Manages a [step-ca](https://smallstep.com/docs/step-ca/) certificate authority that issues certificates to etcd clusters
-/// and their clients. One CA can serve many clusters.
+/// Manages a [step-ca](https://smallstep.com/docs/step-ca/) certificate authority that issues
+/// certificates to etcd clusters and their clients. One CA can serve many clusters.
 ///
-/// The CA's private keys and passwords are generated on the active node and never reach the state. Standby nodes receive
-/// copies that are encrypted from host to host.
+/// The CA's private keys and passwords are generated on the active node and never reach the state.
+/// Standby nodes receive copies that are encrypted from host to host.
 ///
-/// ~> **Note:** The state cannot restore a lost CA. Add a standby node, or back up the keys with the `issuer` argument of
-/// [`etcd_backup_schedule`](backup_schedule.md).
+/// ~> **Note:** The state cannot restore a lost CA. Add a standby node, or back up the keys with
+/// the `issuer` argument of [`etcd_backup_schedule`](backup_schedule.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
-    /// For a CA with [name constraints](../guides/own-ca.md#name-constraints): the domain that is appended to the
-    /// generated names in certificates. They then contain no other names than `address`, `advertise` and `server_sans`. It
-    /// cannot be changed.
+    /// For a CA with [name constraints](../guides/own-ca.md#name-constraints): the domain that is
+    /// appended to the generated names in certificates. They then contain no other names than
+    /// `address`, `advertise` and `server_sans`. It cannot be changed.
     #[tf(optional)]
     pub certificate_domain: Attr<String>,
     #[tf(block)]
     pub restore: Attr<CaRestore>,
     #[tf(flatten = common())]
     pub common: Common,
-    /// Key of the node that issues certificates. The other nodes are standbys with the same keys. Change it to fail over,
-    /// even if the previous active node is lost. Clusters are not affected by a failover.
+    /// Key of the node that issues certificates. The other nodes are standbys with the same keys.
+    /// Change it to fail over, even if the previous active node is lost. Clusters are not affected
+    /// by a failover.
     pub active_node: Attr<String>,
-    /// Whether step-ca also runs on the standby nodes, so that certificates can be renewed while the active node is down.
-    /// New certificates are always issued by the active node. Default: `false`.
+    /// Whether step-ca also runs on the standby nodes, so that certificates can be renewed while
+    /// the active node is down. New certificates are always issued by the active node. Default:
+    /// `false`.
     #[tf(optional)]
     pub standbys_renew: Attr<bool>,
-    /// Users and `%groups` on the CA's hosts that may [issue one-hour client certificates](../guides/certificates.md), by
-    /// cluster name. Each gets a sudo rule that permits only this, and only for that cluster.
+    /// Users and `%groups` on the CA's hosts that may [issue one-hour client
+    /// certificates](../guides/certificates.md), by cluster name. Each gets a sudo rule that
+    /// permits only this, and only for that cluster.
     #[tf(optional)]
     pub may_issue: Map<Vec<Attr<String>>>,
     /// Port that step-ca listens on. Cannot be changed. Default: `9000`.
     #[tf(optional)]
     pub port: Attr<i64>,
-    /// Instance name that gives the CA its own systemd unit and directory. Set it to run a second CA on the same host.
-    /// Cannot be changed.
+    /// Instance name that gives the CA its own systemd unit and directory. Set it to run a second
+    /// CA on the same host. Cannot be changed.
     #[tf(optional)]
     pub instance: Attr<String>,
     /// Name of the step-ca provisioner. Cannot be changed. Default: `etcd-provisioner`.
@@ -65,21 +65,23 @@ pub struct Config {
     /// Maximum lifetime of the certificates that the CA issues. Default: `26280h` (three years).
     #[tf(optional)]
     pub max_lifetime: Attr<String>,
-    /// PEM-encoded root certificate of the [company CA](../guides/own-ca.md) that is to certify this CA. It is used to
-    /// validate `signed_chain`; members do not trust it. It cannot be added to a CA that has generated a root of its own.
+    /// PEM-encoded root certificate of the [company CA](../guides/own-ca.md) that is to certify
+    /// this CA. It is used to validate `signed_chain`; members do not trust it. It cannot be added
+    /// to a CA that has generated a root of its own.
     #[tf(optional)]
     pub parent_root: Attr<String>,
-    /// The PEM-encoded certificate that the company CA issued for `intermediate_csr`, followed by any CAs between it and
-    /// `parent_root`. Set it after the creation, and change it to renew the intermediate. Changing it restarts step-ca, but
-    /// no member.
+    /// The PEM-encoded certificate that the company CA issued for `intermediate_csr`, followed by
+    /// any CAs between it and `parent_root`. Set it after the creation, and change it to renew the
+    /// intermediate. Changing it restarts step-ca, but no member.
     #[tf(optional)]
     pub signed_chain: Attr<String>,
-    /// PEM-encoded certificate of an [existing CA](../guides/own-ca.md) to sign with, either a root or an
-    /// intermediate. Requires `import_key`. It is used only by the creation, and can be removed afterwards but not changed.
+    /// PEM-encoded certificate of an [existing CA](../guides/own-ca.md) to sign with, either a root
+    /// or an intermediate. Requires `import_key`. It is used only by the creation, and can be
+    /// removed afterwards but not changed.
     #[tf(optional)]
     pub import_certificate: Attr<String>,
-    /// The unencrypted RSA or EC private key of `import_certificate`, PEM-encoded. It is sent to the active node during the
-    /// creation, and is never stored in the state or the plan.
+    /// The unencrypted RSA or EC private key of `import_certificate`, PEM-encoded. It is sent to
+    /// the active node during the creation, and is never stored in the state or the plan.
     #[tf(optional, sensitive, write_only)]
     pub import_key: Attr<String>,
     /// Like `import_certificate`, as a path on the active node. Requires `import_key_file`.
@@ -88,22 +90,23 @@ pub struct Config {
     /// Like `import_key`, as a path on the active node. The file is copied, and stays in place.
     #[tf(optional)]
     pub import_key_file: Attr<String>,
-    /// The systemd service with which another tool runs step-ca on the active node, such as `step-ca.service`. The creation
-    /// [takes that CA over](../guides/migrate-from-etcd-ansible.md): it keeps the root, the port and the provisioners, and
-    /// stops and disables the service on all nodes. Removing this attribute removes those provisioners, and their
-    /// certificates can no longer be renewed.
+    /// The systemd service with which another tool runs step-ca on the active node, such as
+    /// `step-ca.service`. The creation [takes that CA
+    /// over](../guides/migrate-from-etcd-ansible.md): it keeps the root, the port and the
+    /// provisioners, and stops and disables the service on all nodes. Removing this attribute
+    /// removes those provisioners, and their certificates can no longer be renewed.
     #[tf(optional)]
     pub take_over_unit: Attr<String>,
-    /// Reference to this CA, for the `issuer` argument of `etcd_cluster` and `etcd_backup_schedule`. It contains no
-    /// secrets.
+    /// Reference to this CA, for the `issuer` argument of `etcd_cluster` and
+    /// `etcd_backup_schedule`. It contains no secrets.
     #[tf(computed, nested)]
     pub issuer: Attr<IssuerHandle>,
-    /// PEM-encoded certificate signing request for the CA's signing key, to be signed by the company CA. Null unless the CA
-    /// was created with `parent_root` or imported.
+    /// PEM-encoded certificate signing request for the CA's signing key, to be signed by the
+    /// company CA. Null unless the CA was created with `parent_root` or imported.
     #[tf(computed)]
     pub intermediate_csr: Attr<String>,
-    /// The PEM-encoded root certificate that members trust. It is always self-signed, even if a company CA certifies this
-    /// CA.
+    /// The PEM-encoded root certificate that members trust. It is always self-signed, even if a
+    /// company CA certifies this CA.
     #[tf(computed)]
     pub root_certificate: Attr<String>,
     /// SHA-256 fingerprint of the root certificate, in hexadecimal.
@@ -116,11 +119,11 @@ pub struct Config {
 
 fn common() -> Block {
     let nodes = describe_nodes(
-        "The hosts of the CA, by node key. A key has 1 to 16 lowercase letters and \
-         digits. Every node other than `active_node` is a standby.",
+        "The hosts of the CA, by node key. A key has 1 to 16 lowercase letters and digits. Every \
+         node other than `active_node` is a standby.",
         &[
-            "- `address` (string): IP address of the host, which is included in step-ca's \
-             server certificate. Required if `host` is a DNS name. Default: `host`.",
+            "- `address` (string): IP address of the host, which is included in step-ca's server \
+             certificate. Required if `host` is a DNS name. Default: `host`.",
             "- `advertise` (string): DNS name or IP address in this node's URL. Default: \
              `address`.",
             "- `server_sans` (list of strings): Additional subject alternative names for \
@@ -133,7 +136,7 @@ fn common() -> Block {
         name: "Name of the CA: 1 to 40 lowercase letters, digits and hyphens. Cannot be changed.",
         nodes: &nodes,
         inherits_nodes: false,
-        delete_data: "Whether destroying the CA deletes its directory, including its private keys. If `false`, \
-         the directory is moved aside and stays on the hosts.",
+        delete_data: "Whether destroying the CA deletes its directory, including its private \
+                      keys. If `false`, the directory is moved aside and stays on the hosts.",
     })
 }

@@ -33,10 +33,7 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
 
 /// The backup that the keys come from. It is used only while no observed node has them.
 pub fn backup_to_restore<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a str> {
-    desired
-        .restore
-        .as_deref()
-        .filter(|_| source(desired, observed).is_none())
+    desired.restore.as_deref().filter(|_| source(desired, observed).is_none())
 }
 
 /// The CA on a host, if it can sign and has the root that clients trust.
@@ -69,28 +66,20 @@ pub(super) fn fault(
 ) -> Option<String> {
     let original = observed.host(source)?.ca.as_ref()?;
     let from = desired.label(source);
-    let copy = host
-        .ca
-        .as_ref()
-        .filter(|ca| !ca.root_fingerprint.is_empty());
+    let copy = host.ca.as_ref().filter(|ca| !ca.root_fingerprint.is_empty());
     let Some(copy) = copy else {
         return Some(format!("the keys have not been copied from {from}"));
     };
     // The helper refuses to overwrite a different CA.
     if copy.root_fingerprint != original.root_fingerprint {
         let root = &copy.root_fingerprint;
-        return Some(format!(
-            "the host has a different CA, with root fingerprint {root}"
-        ));
+        return Some(format!("the host has a different CA, with root fingerprint {root}"));
     }
     if let Some(path) = copy.lost.first() {
         return Some(format!("{path} is missing"));
     }
     if !copy.trial_error.is_empty() {
-        return Some(format!(
-            "the CA failed a test signature: {}",
-            copy.trial_error
-        ));
+        return Some(format!("the CA failed a test signature: {}", copy.trial_error));
     }
     let differs = |part: &Part| {
         let hash = original.parts.get(part.key());

@@ -86,10 +86,7 @@ impl Desired {
                 .ok()
         };
         let parsed = name(Common::NAME, &config.common.name.or_default());
-        let instance = config
-            .instance
-            .as_deref()
-            .map(|text| name(Config::INSTANCE, text));
+        let instance = config.instance.as_deref().map(|text| name(Config::INSTANCE, text));
         let nodes = node::resolve(entries, problems);
         if entries.is_empty() {
             problems.error(Common::NODES, "No nodes", "A CA needs at least one node.");
@@ -104,20 +101,15 @@ impl Desired {
                 ),
             );
         }
-        let port = config.port.cloned().map_or(Some(9000), |number| {
-            u16::try_from(number).ok().filter(|port| *port > 0)
-        });
-        if port.is_none() {
-            problems.error(
-                Config::PORT,
-                "Invalid port",
-                "The port must be between 1 and 65535.",
-            );
-        }
-        let provisioner = config
-            .provisioner_name
+        let port = config
+            .port
             .cloned()
-            .unwrap_or_else(|| "etcd-provisioner".to_owned());
+            .map_or(Some(9000), |number| u16::try_from(number).ok().filter(|port| *port > 0));
+        if port.is_none() {
+            problems.error(Config::PORT, "Invalid port", "The port must be between 1 and 65535.");
+        }
+        let provisioner =
+            config.provisioner_name.cloned().unwrap_or_else(|| "etcd-provisioner".to_owned());
         if provisioner.is_empty() {
             problems.error(
                 Config::PROVISIONER_NAME,
@@ -177,10 +169,7 @@ impl Desired {
     /// The sorted names and addresses at which step-ca is reached.
     pub fn dns_names(&self) -> Vec<String> {
         let domain = self.certificate_domain.as_deref();
-        let mut names = vec![formats::domain::below(
-            reserved_ca_name(self.name.as_str()),
-            domain,
-        )];
+        let mut names = vec![formats::domain::below(reserved_ca_name(self.name.as_str()), domain)];
         for node in self.nodes.values() {
             names.extend([node.advertise.clone(), node.address.to_string()]);
             names.extend(node.server_sans.clone());
@@ -196,11 +185,8 @@ impl Desired {
     /// SHA-256 of the settings that identify a creation, which are those that an update cannot
     /// change.
     pub fn fingerprint(&self) -> String {
-        let nodes: Vec<String> = self
-            .nodes
-            .iter()
-            .map(|(key, node)| format!("{key}={}", node.host))
-            .collect();
+        let nodes: Vec<String> =
+            self.nodes.iter().map(|(key, node)| format!("{key}={}", node.host)).collect();
         let text = format!(
             "{} {} {} {} {}{}{}",
             self.name,
@@ -216,10 +202,9 @@ impl Desired {
 
     /// A node's name in messages: `node 1 (10.0.1.10)`.
     pub fn label(&self, key: &NodeKey) -> String {
-        self.nodes.get(key).map_or_else(
-            || format!("node {key}"),
-            |node| format!("node {key} ({})", node.host),
-        )
+        self.nodes
+            .get(key)
+            .map_or_else(|| format!("node {key}"), |node| format!("node {key} ({})", node.host))
     }
 
     /// Whether step-ca runs on a node.
@@ -274,7 +259,7 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
             "Inconsistent lifetimes",
             format!(
                 "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
-                     ascending order, and none may exceed the CA's own lifetime of 87600h.",
+                 ascending order, and none may exceed the CA's own lifetime of 87600h.",
                 lifetimes[0], lifetimes[1], lifetimes[2]
             ),
         );
@@ -290,10 +275,7 @@ fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &
     let is_name = unit.strip_suffix(".service").is_some_and(|stem| {
         stem.starts_with(char::is_alphanumeric) && stem.len() < 200 && stem.chars().all(is_plain)
     });
-    let instance = config
-        .instance
-        .as_deref()
-        .and_then(|text| Name::parse(text).ok());
+    let instance = config.instance.as_deref().and_then(|text| Name::parse(text).ok());
     if !is_name {
         let detail = format!("{unit:?} is not the name of a service, such as \"step-ca.service\".");
         problems.error(Config::TAKE_OVER_UNIT, "Invalid unit name", detail);
@@ -304,8 +286,8 @@ fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &
         problems.error(
             Config::TAKE_OVER_UNIT,
             "take_over_unit conflicts with an import or a parent CA",
-            "A CA that is taken over keeps its own keys and root. Remove the import_ attributes, parent_root and \
-             signed_chain.",
+            "A CA that is taken over keeps its own keys and root. Remove the import_ attributes, \
+             parent_root and signed_chain.",
         );
     } else if *unit == names::unit(instance.as_ref()) {
         problems
@@ -314,26 +296,18 @@ fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &
                 format!("The CA needs a unit other than {unit}"),
                 "The previous unit and its directory are left in place.",
             )
-            .hint(
-                "Set instance to a new name, such as the \
-             name of the CA.",
-            );
+            .hint("Set instance to a new name, such as the name of the CA.");
     }
 }
 
 /// These names go into sudoers rules, where anything but a plain word could grant extra rights.
 fn read_may_issue(config: &Config, problems: &mut Problems) -> BTreeMap<String, Vec<String>> {
     let clusters = config.may_issue.or_default().into_iter();
-    let may_issue: BTreeMap<_, _> = clusters
-        .map(|(cluster, users)| (cluster, users.to_vec()))
-        .collect();
+    let may_issue: BTreeMap<_, _> =
+        clusters.map(|(cluster, users)| (cluster, users.to_vec())).collect();
     for (cluster, users) in &may_issue {
         if let Err(error) = Name::parse(cluster) {
-            problems.error(
-                Config::MAY_ISSUE,
-                "Invalid cluster name",
-                format!("{error}."),
-            );
+            problems.error(Config::MAY_ISSUE, "Invalid cluster name", format!("{error}."));
         }
         for user in users {
             if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {

@@ -17,9 +17,7 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     }
     let mut sentences = Vec::new();
     for key in desired.nodes.keys() {
-        let found = findings(desired, observed, key)
-            .into_iter()
-            .filter_map(Finding::into_drift);
+        let found = findings(desired, observed, key).into_iter().filter_map(Finding::into_drift);
         sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.label(key))));
     }
     sentences.sort();
@@ -35,10 +33,7 @@ mod tests {
     #[test]
     fn reports_nothing_after_an_apply_or_for_an_unreachable_host() {
         let desired = read(&config());
-        assert_eq!(
-            drift(&desired, &observation_of(host(&desired))),
-            Vec::<String>::new()
-        );
+        assert_eq!(drift(&desired, &observation_of(host(&desired))), Vec::<String>::new());
         assert_eq!(drift(&desired, &lost()), Vec::<String>::new());
     }
 

@@ -29,7 +29,8 @@ use crate::{
 pub(super) enum Finding {
     /// A step repairs it.
     Repairable(Cause, Step),
-    /// Keys are missing that only an operator can restore. Holds the drift sentence, without the node prefix.
+    /// Keys are missing that only an operator can restore. Holds the drift sentence, without the
+    /// node prefix.
     Lost(String),
 }
 
@@ -91,10 +92,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
     // `ca.json` contains the provisioner's public key.
     let is_incomplete = files == Files::Intact
-        && host
-            .ca
-            .as_ref()
-            .is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name);
+        && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name);
 
     let intermediate = intermediate(desired, key, host, files).filter(|_| !is_copy);
     let reconfigured = changed
@@ -116,11 +114,8 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         found.push(drift(fault.clone(), copy));
     }
     found.extend(intermediate);
-    let configure = if is_copy {
-        Step::Configure { node: node() }
-    } else {
-        Step::Initialise { node: node() }
-    };
+    let configure =
+        if is_copy { Step::Configure { node: node() } } else { Step::Initialise { node: node() } };
     // A copy without a source has nothing to configure yet.
     if !is_copy || source.is_some() {
         let sentence = configuration_fault(desired, host, files, is_copy);
@@ -151,15 +146,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     found
 }
 
-/// Brings the keys back to the active node. `Configure`, unlike `Initialise`, never generates a key.
+/// Brings the keys back to the active node. `Configure`, unlike `Initialise`, never generates a
+/// key.
 fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
     let (node, step_ca) = (|| key.clone(), names::binary());
     let mut found = vec![pending(Step::PrepareHost { node: node() })];
     binaries(desired, key, host, &step_ca, &mut found);
-    found.push(drift(
-        "no node has the CA's keys".to_owned(),
-        Step::RestoreKeys { node: node() },
-    ));
+    found.push(drift("no node has the CA's keys".to_owned(), Step::RestoreKeys { node: node() }));
     found.push(pending(Step::Configure { node: node() }));
     unit_file(desired, key, host, &mut found);
     unit(desired, key, host, true, &step_ca, &mut found);
@@ -168,10 +161,7 @@ fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Findin
 
 /// The previous tool's unit holds the CA's port, or could take it at boot.
 fn previous_unit(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
-    let (node, unit) = (
-        key.clone(),
-        takeover::unit_to_retire(desired, host)?.to_owned(),
-    );
+    let (node, unit) = (key.clone(), takeover::unit_to_retire(desired, host)?.to_owned());
     let sentence = format!("{unit} of the previous tool is running or enabled");
     Some(drift(sentence, Step::RetirePrevious { node, unit }))
 }
@@ -308,34 +298,23 @@ fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
         return Vec::new();
     }
     let lost = host.ca.iter().flat_map(|ca| &ca.lost);
-    lost.map(|path| Finding::Lost(format!("{path} is missing")))
-        .collect()
+    lost.map(|path| Finding::Lost(format!("{path} is missing"))).collect()
 }
 
 /// Whether the journal of this creation is still open.
 fn is_being_created(desired: &Desired, host: &HostFacts) -> bool {
-    host.journal
-        .as_ref()
-        .is_some_and(|entry| entry.id == desired.id)
+    host.journal.as_ref().is_some_and(|entry| entry.id == desired.id)
 }
 
 fn files(desired: &Desired, host: &HostFacts) -> Files {
     let configuration = names::configuration(desired.instance.as_ref());
     let present = host.ca.as_ref().is_some_and(|ca| ca.present);
-    let has_root = host
-        .ca
-        .as_ref()
-        .is_some_and(|ca| !ca.root_fingerprint.is_empty());
+    let has_root = host.ca.as_ref().is_some_and(|ca| !ca.root_fingerprint.is_empty());
     // A creation's journal stays open until the CA is in a state. A reinstalled host has no ledger
     // either, but its CA still counts as lost.
     let was_created = !is_being_created(desired, host);
     match (present, has_root) {
-        (true, _)
-            if host
-                .files
-                .get(&configuration)
-                .is_some_and(FileFact::is_edited) =>
-        {
+        (true, _) if host.files.get(&configuration).is_some_and(FileFact::is_edited) => {
             Files::Edited
         }
         (true, _) => Files::Intact,
@@ -361,11 +340,8 @@ fn binaries(
     }
     let sentences = paths.map(|path| binary_fault(path, host));
     let link = lost_link(names::link(desired.instance.as_ref(), host), step_ca, host);
-    let archives = [
-        (Project::StepCa, version::STEP_CA),
-        (Project::Step, version::STEP),
-    ]
-    .map(|(project, version)| other_archive(project, &version, host, &desired.archives));
+    let archives = [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
+        .map(|(project, version)| other_archive(project, &version, host, &desired.archives));
     found.extend(
         sentences
             .into_iter()
@@ -375,18 +351,14 @@ fn binaries(
             .map(|sentence| drift(sentence, install.clone())),
     );
     let directories = names::binary_directories();
-    let directory_drift = directories
-        .iter()
-        .filter_map(|path| directory_drift(path, host.files.get(path)?, PUBLIC));
+    let directory_drift =
+        directories.iter().filter_map(|path| directory_drift(path, host.files.get(path)?, PUBLIC));
     found.extend(directory_drift.map(|sentence| drift(sentence, install.clone())));
 }
 
 fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
     for cause in sudo::differences(desired, host) {
-        found.push(Finding::Repairable(
-            cause,
-            Step::WriteSudoRules { node: key.clone() },
-        ));
+        found.push(Finding::Repairable(cause, Step::WriteSudoRules { node: key.clone() }));
     }
 }
 
@@ -404,10 +376,7 @@ fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec
             if names::is_occupied(names::LINK, host)
                 && names::starts(desired.instance.as_ref(), host, names::LINK) =>
         {
-            let sentence = format!(
-                "{path} starts {}, which another tool installed",
-                names::LINK
-            );
+            let sentence = format!("{path} starts {}, which another tool installed", names::LINK);
             found.push(drift(sentence, write));
         }
         Some(_) => {}
@@ -427,28 +396,19 @@ fn unit(
     let file = render::file(desired);
     let fact = host.units.get(&name);
     if !fact.is_some_and(UnitFact::is_enabled) {
-        found.push(drift(
-            format!("unit {name} is not enabled"),
-            Step::EnableUnit { node: node() },
-        ));
+        found.push(drift(format!("unit {name} is not enabled"), Step::EnableUnit { node: node() }));
     }
     let is_overridden =
         fact.is_some_and(|unit| drop_in::overriding(unit, host.files.get(&file.path)).is_some());
     let runs_other = !is_overridden
-        && fact
-            .zip(host.files.get(step_ca))
-            .is_some_and(|(unit, binary)| {
-                !unit.executable_sha256.is_empty()
-                    && unit.executable_sha256 != binary.recorded_sha256
-            });
+        && fact.zip(host.files.get(step_ca)).is_some_and(|(unit, binary)| {
+            !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
+        });
     // The binary is replaced first.
     let is_replaced = !is_overridden
         && other_archive(Project::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
     if !fact.is_some_and(UnitFact::is_up) {
-        found.push(drift(
-            format!("unit {name} is stopped"),
-            Step::StartUnit { node: node() },
-        ));
+        found.push(drift(format!("unit {name} is stopped"), Step::StartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if runs_other {
         found.push(drift(
@@ -460,9 +420,6 @@ fn unit(
         found.push(pending(Step::RestartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if !is_overridden && !host.ca.as_ref().is_some_and(|ca| ca.healthy) {
-        found.push(drift(
-            format!("{name} is not responding"),
-            Step::AwaitHealthy { node: node() },
-        ));
+        found.push(drift(format!("{name} is not responding"), Step::AwaitHealthy { node: node() }));
     }
 }

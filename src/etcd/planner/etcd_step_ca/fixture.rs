@@ -72,42 +72,27 @@ pub(super) fn manifest(desired: &Desired, started_with: &str) -> OwnerFact {
         signs: true,
         record: String::new(),
     };
-    OwnerFact {
-        id: desired.id.clone(),
-        manifest: manifest.to_json(),
-    }
+    OwnerFact { id: desired.id.clone(), manifest: manifest.to_json() }
 }
 
 /// A host before the first apply.
 pub(super) fn bare() -> HostFacts {
-    HostFacts {
-        ca: Some(CaFact::default()),
-        ..fixture::bare()
-    }
+    HostFacts { ca: Some(CaFact::default()), ..fixture::bare() }
 }
 
 /// The host after an apply.
 pub(crate) fn host(desired: &Desired) -> HostFacts {
     let rendered = unit_file(desired);
     let directory = directory(desired.instance.as_ref());
-    let binary = |name| FileFact {
-        mode: 0o755,
-        ..file(name)
-    };
+    let binary = |name| FileFact { mode: 0o755, ..file(name) };
     let files = BTreeMap::from([
         (format!("{directory}/config/ca.json"), file("{}")),
-        (
-            format!("/opt/step-ca/{}/step-ca", version::STEP_CA),
-            binary("step-ca"),
-        ),
+        (format!("/opt/step-ca/{}/step-ca", version::STEP_CA), binary("step-ca")),
         (format!("/opt/step/{}/step", version::STEP), binary("step")),
         (rendered.path, file(&rendered.content)),
     ]);
-    let running = UnitFact {
-        active_since_ms: 1000,
-        executable_sha256: sha256(b"step-ca"),
-        ..running()
-    };
+    let running =
+        UnitFact { active_since_ms: 1000, executable_sha256: sha256(b"step-ca"), ..running() };
     HostFacts {
         files,
         units: [(unit(desired.instance.as_ref()), running)].into(),
@@ -184,11 +169,5 @@ pub(super) fn pair_hosts() -> [HostFacts; 2] {
 
 pub(super) fn pair(first: HostFacts, second: HostFacts) -> Observed {
     let second_key = NodeKey::parse("2").expect("a key");
-    Observed::of(
-        [
-            (key(), Fact::Known(first)),
-            (second_key, Fact::Known(second)),
-        ]
-        .into(),
-    )
+    Observed::of([(key(), Fact::Known(first)), (second_key, Fact::Known(second))].into())
 }

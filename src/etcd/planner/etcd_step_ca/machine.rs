@@ -6,27 +6,24 @@ use model::Problems;
 use super::{copies, desired::Desired, observed::Observed};
 use crate::config::{common::Common, node::NodeConfig};
 
-/// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the keys.
+/// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the
+/// keys.
 pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
-    let holders = before.nodes.keys().filter(|key| {
-        known
-            .host(key)
-            .and_then(|host| copies::ca(before, host))
-            .is_some()
-    });
-    let (holders, mut problems) = (
-        holders.map(ToString::to_string).collect::<Vec<_>>(),
-        Problems::default(),
-    );
+    let holders = before
+        .nodes
+        .keys()
+        .filter(|key| known.host(key).and_then(|host| copies::ca(before, host)).is_some());
+    let (holders, mut problems) =
+        (holders.map(ToString::to_string).collect::<Vec<_>>(), Problems::default());
     if !holders.is_empty() && holders.iter().all(|key| nodes.contains(key)) {
         let detail = format!(
-            "This run may replace or destroy the machines of nodes {}, and no other host is known to have the keys. Nothing \
-             was changed.",
+            "This run may replace or destroy the machines of nodes {}, and no other host is known \
+             to have the keys. Nothing was changed.",
             holders.join(", ")
         );
-        let hint = "Add a standby on another machine to nodes, and apply that first. If the machines keep their \
-             disks, or you will restore the CA from a backup, unset machine on those nodes, and apply the machines first \
-             with -target=MACHINES.";
+        let hint = "Add a standby on another machine to nodes, and apply that first. If the \
+                    machines keep their disks, or you will restore the CA from a backup, unset \
+                    machine on those nodes, and apply the machines first with -target=MACHINES.";
         problems
             .error(
                 Common::NODES,
@@ -97,9 +94,6 @@ mod tests {
         let both = pair(first.clone(), second);
         assert!(!refuses(1, &both) && refuses(2, &both));
         assert!(refuses(1, &pair(first, bare())));
-        assert!(
-            !refuses(2, &lost()),
-            "the replacement of lost hosts loses nothing"
-        );
+        assert!(!refuses(2, &lost()), "the replacement of lost hosts loses nothing");
     }
 }

@@ -27,30 +27,23 @@ pub(super) fn is_occupied(path: &str, host: &HostFacts) -> bool {
     })
 }
 
-/// The symlink that the CA's unit starts on a host. A unit keeps the spare link after the other binary is removed.
+/// The symlink that the CA's unit starts on a host. A unit keeps the spare link after the other
+/// binary is removed.
 pub fn link(instance: Option<&Name>, host: &HostFacts) -> &'static str {
-    if is_occupied(LINK, host) || starts(instance, host, SPARE_LINK) {
-        SPARE_LINK
-    } else {
-        LINK
-    }
+    if is_occupied(LINK, host) || starts(instance, host, SPARE_LINK) { SPARE_LINK } else { LINK }
 }
 
 /// Whether the CA's unit file on a host starts `binary`.
 pub(super) fn starts(instance: Option<&Name>, host: &HostFacts, binary: &str) -> bool {
-    let file = host
-        .files
-        .get(&format!("/etc/systemd/system/{}", unit(instance)));
+    let file = host.files.get(&format!("/etc/systemd/system/{}", unit(instance)));
     let text = file.and_then(|file| file.content.as_deref());
     text.is_some_and(|text| text.contains(&format!("\nExecStart={binary} ")))
 }
 
 /// The directories of the CA's binaries, and their parents.
 pub fn binary_directories() -> Vec<String> {
-    let own = [
-        format!("/opt/step-ca/{}", version::STEP_CA),
-        format!("/opt/step/{}", version::STEP),
-    ];
+    let own =
+        [format!("/opt/step-ca/{}", version::STEP_CA), format!("/opt/step/{}", version::STEP)];
     let above = ["/opt", "/opt/bin", "/opt/step-ca", "/opt/step"].map(str::to_owned);
     above.into_iter().chain(own).collect()
 }

@@ -82,17 +82,8 @@ impl Origin {
             }
             _ => None,
         };
-        let chain = self
-            .chain
-            .iter()
-            .map(|certificate| (Config::SIGNED_CHAIN, certificate));
-        chain
-            .chain(
-                self.parent_root
-                    .iter()
-                    .map(|root| (Config::PARENT_ROOT, root)),
-            )
-            .chain(imported)
+        let chain = self.chain.iter().map(|certificate| (Config::SIGNED_CHAIN, certificate));
+        chain.chain(self.parent_root.iter().map(|root| (Config::PARENT_ROOT, root))).chain(imported)
     }
 
     /// What distinguishes a creation with this origin from others. Empty for the default.
@@ -111,10 +102,7 @@ fn read_import(
     certificates: &Certificates,
     problems: &mut Problems,
 ) -> Option<Import> {
-    let files = (
-        config.import_certificate_file.known(),
-        config.import_key_file.known(),
-    );
+    let files = (config.import_certificate_file.known(), config.import_key_file.known());
     match (&certificates.import_certificate, files) {
         (None, (None, None)) => None,
         (Some(certificate), (None, None)) => {
@@ -122,20 +110,16 @@ fn read_import(
             Some(Import::Inline(Box::new(certificate.clone())))
         }
         (None, (Some(certificate), Some(key))) => {
-            for (attribute, path) in [
-                (Config::IMPORT_CERTIFICATE_FILE, certificate),
-                (Config::IMPORT_KEY_FILE, key),
-            ] {
+            for (attribute, path) in
+                [(Config::IMPORT_CERTIFICATE_FILE, certificate), (Config::IMPORT_KEY_FILE, key)]
+            {
                 let mut parts = path.split('/').skip(1);
                 if !path.starts_with('/') || parts.any(|part| matches!(part, "" | "." | "..")) {
                     let detail = format!("\"{path}\" is not a normalized absolute path.");
                     problems.error(attribute, "Invalid path", detail);
                 }
             }
-            Some(Import::Files {
-                certificate: certificate.clone(),
-                key: key.clone(),
-            })
+            Some(Import::Files { certificate: certificate.clone(), key: key.clone() })
         }
         (_, (certificate, _)) => {
             let attribute = match certificate {
@@ -157,12 +141,9 @@ fn read_import(
 pub fn check_usable(attribute: AttributeName, certificate: &Certificate, problems: &mut Problems) {
     let detail = if !certificate.is_ca {
         "It needs the basic constraint CA:TRUE and, if it has a key usage, keyCertSign."
-    } else if certificate
-        .name_constraints
-        .permitted
-        .contains(&Subtree::Subject)
-    {
-        "Its name constraints require a distinguished name, but the subjects of members have only a common name."
+    } else if certificate.name_constraints.permitted.contains(&Subtree::Subject) {
+        "Its name constraints require a distinguished name, but the subjects of members have only \
+         a common name."
     } else if !certificate.allows_mutual_tls {
         "Its extended key usage must include serverAuth and clientAuth, or be absent."
     } else {
@@ -184,8 +165,8 @@ pub fn check_period(
             attribute,
             format!("{} is not currently valid", certificate.subject),
             format!(
-                "It is valid from {} to {}. Get a current certificate, or correct the \
-                 clock. Nothing was changed.",
+                "It is valid from {} to {}. Get a current certificate, or correct the clock. \
+                 Nothing was changed.",
                 rfc3339(certificate.not_before_ms),
                 rfc3339(certificate.not_after_ms)
             ),

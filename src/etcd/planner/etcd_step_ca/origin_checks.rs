@@ -39,12 +39,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     };
     match &origin.import {
         Some(Import::Inline(certificate)) => {
-            check_period(
-                Config::IMPORT_CERTIFICATE,
-                certificate,
-                host.now_ms,
-                problems,
-            );
+            check_period(Config::IMPORT_CERTIFICATE, certificate, host.now_ms, problems);
         }
         Some(Import::Files { certificate, key }) => {
             let fact = host.certificates.get(certificate);
@@ -97,10 +92,7 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
                 format!("{attribute} applies only to a new CA"),
                 "It would replace the root that the members trust. Nothing was changed.",
             )
-            .hint(
-                "Create \
-             a second CA with this attribute, and rotate the clusters to it.",
-            );
+            .hint("Create a second CA with this attribute, and rotate the clusters to it.");
         return;
     }
     let Some(signed) = origin.intermediate() else {

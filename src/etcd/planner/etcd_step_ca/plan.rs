@@ -27,12 +27,13 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                         Finding::Repairable(_, step) if !steps.contains(&step) => steps.push(step),
                         Finding::Repairable(..) => {}
                         Finding::Lost(sentence) => blocked.push(format!(
-                            "{label}: {sentence}. Add a restore block, or restore {} and /etc/etcd-node from a backup, then \
-                             apply. The provider does not recreate the CA, because no member \
-                             would trust its new root. Without a backup, create a CA with a \
-                             different name and set it as the issuer of the clusters, which \
-                             switch to it without downtime. If their members are lost too, see \
-                             \"All hosts are lost\" in the guide \"Disaster recovery\"",
+                            "{label}: {sentence}. Add a restore block, or restore {} and \
+                             /etc/etcd-node from a backup, then apply. The provider does not \
+                             recreate the CA, because no member would trust its new root. Without \
+                             a backup, create a CA with a different name and set it as the issuer \
+                             of the clusters, which switch to it without downtime. If their \
+                             members are lost too, see \"All hosts are lost\" in the guide \
+                             \"Disaster recovery\"",
                             names::directory(desired.instance.as_ref())
                         )),
                     }
@@ -74,11 +75,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         (None, None) => "generate the root, the intermediate and",
     };
     let mut steps = vec![
-        format!(
-            "install step-ca {} and step {} on {active}",
-            version::STEP_CA,
-            version::STEP
-        ),
+        format!("install step-ca {} and step {} on {active}", version::STEP_CA, version::STEP),
         format!("{keys} provisioner {} on {active}", desired.provisioner),
     ];
     let previous = desired.previous_unit.iter();

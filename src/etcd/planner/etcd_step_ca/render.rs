@@ -11,9 +11,9 @@ pub fn file(desired: &Desired) -> RenderedFile {
     starting(desired, names::LINK)
 }
 
-/// The unit that starts `link`. step-ca runs as a dedicated user that can read the signing keys and write nothing. It
-/// may open only IP sockets, because over D-Bus it could ask systemd to act outside the sandbox.
-/// systemd 239 supports all of these options.
+/// The unit that starts `link`. step-ca runs as a dedicated user that can read the signing keys and
+/// write nothing. It may open only IP sockets, because over D-Bus it could ask systemd to act
+/// outside the sandbox. systemd 239 supports all of these options.
 pub fn starting(desired: &Desired, link: &str) -> RenderedFile {
     let instance = desired.instance.as_ref();
     let directory = names::directory(instance);
@@ -23,43 +23,20 @@ pub fn starting(desired: &Desired, link: &str) -> RenderedFile {
         "CapabilityBoundingSet="
     };
     let content = format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=step-ca {name}\n\
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=step-ca {name}\n\
          Documentation=https://smallstep.com/docs/step-ca\n\
          After=network-online.target time-sync.target nss-user-lookup.target\n\
-         Wants=network-online.target\n\
-         AssertPathExists={directory}/config/ca.json\n\
-         \n\
-         [Service]\n\
-         Type=simple\n\
-         User={user}\n\
-         ExecStart={link} --password-file {directory}/secrets/intermediate_password {directory}/config/ca.json\n\
-         ExecReload=/bin/kill -HUP $MAINPID\n\
-         Environment=STEPPATH={directory}\n\
-         Restart=always\n\
-         RestartSec=2s\n\
-         NoNewPrivileges=yes\n\
-         RestrictSUIDSGID=yes\n\
-         ProtectSystem=strict\n\
-         ProtectHome=yes\n\
-         PrivateTmp=yes\n\
-         PrivateDevices=yes\n\
-         ProtectKernelTunables=yes\n\
-         ProtectKernelModules=yes\n\
-         ProtectControlGroups=yes\n\
-         RestrictAddressFamilies=AF_INET AF_INET6\n\
-         RestrictNamespaces=yes\n\
-         RestrictRealtime=yes\n\
-         LockPersonality=yes\n\
-         MemoryDenyWriteExecute=yes\n\
-         SystemCallArchitectures=native\n\
-         SystemCallFilter=@system-service\n\
-         SystemCallErrorNumber=EPERM\n\
-         {capabilities}\n\
-         \n\
-         [Install]\n\
-         WantedBy=multi-user.target\n",
+         Wants=network-online.target\nAssertPathExists={directory}/config/ca.json\n\n[Service]\n\
+         Type=simple\nUser={user}\nExecStart={link} --password-file \
+         {directory}/secrets/intermediate_password {directory}/config/ca.json\n\
+         ExecReload=/bin/kill -HUP $MAINPID\nEnvironment=STEPPATH={directory}\nRestart=always\n\
+         RestartSec=2s\nNoNewPrivileges=yes\nRestrictSUIDSGID=yes\nProtectSystem=strict\n\
+         ProtectHome=yes\nPrivateTmp=yes\nPrivateDevices=yes\nProtectKernelTunables=yes\n\
+         ProtectKernelModules=yes\nProtectControlGroups=yes\n\
+         RestrictAddressFamilies=AF_INET AF_INET6\nRestrictNamespaces=yes\nRestrictRealtime=yes\n\
+         LockPersonality=yes\nMemoryDenyWriteExecute=yes\nSystemCallArchitectures=native\n\
+         SystemCallFilter=@system-service\nSystemCallErrorNumber=EPERM\n{capabilities}\n\n\
+         [Install]\nWantedBy=multi-user.target\n",
         name = desired.name,
         user = names::user(&directory),
     );
@@ -85,10 +62,7 @@ mod tests {
 
     #[test]
     fn a_second_ca_has_its_own_directory_and_unit() {
-        let second = Config {
-            instance: "b".into(),
-            ..config()
-        };
+        let second = Config { instance: "b".into(), ..config() };
         let file = file(&read(&second));
         assert_eq!(file.path, "/etc/systemd/system/step-ca-b.service");
         assert!(!file.content.contains("/etc/step-ca/"), "{}", file.content);
@@ -97,10 +71,7 @@ mod tests {
 
     #[test]
     fn only_a_low_port_needs_a_capability() {
-        let low = Config {
-            port: 443.into(),
-            ..config()
-        };
+        let low = Config { port: 443.into(), ..config() };
         let may_bind =
             |config: &Config| file(&read(config)).content.contains("CAP_NET_BIND_SERVICE");
         assert!(may_bind(&low) && !may_bind(&config()));

@@ -53,10 +53,7 @@ impl OnHosts for Desired {
     }
 
     fn succeeding(self, before: &Self) -> Self {
-        Self {
-            former_active: Some(before.active.clone()),
-            ..self
-        }
+        Self { former_active: Some(before.active.clone()), ..self }
     }
 
     /// A change needs only the active node, because it may be a failover from a lost node.
@@ -113,17 +110,11 @@ impl OnHosts for Desired {
         let new = desired.joining(self).into_iter();
         let unobserved = new.filter(|key| observed.host(key).is_none());
         let reason = |key| {
-            format!(
-                "{} has no keys yet because it could not be observed",
-                desired.label(&key)
-            )
+            format!("{} has no keys yet because it could not be observed", desired.label(&key))
         };
         let keeps_rules =
             |key: &&_| self.may_issue != desired.may_issue && observed.host(key).is_none();
-        let staying = desired
-            .nodes
-            .keys()
-            .filter(|key| self.nodes.contains_key(*key));
+        let staying = desired.nodes.keys().filter(|key| self.nodes.contains_key(*key));
         let rules = staying.filter(keeps_rules).map(|key| {
             format!(
                 "{} keeps the previous may_issue because it could not be observed",

@@ -11,10 +11,7 @@ pub(super) fn other_root(desired: &Desired, observed: &Observed) -> Option<Probl
     let found = &host.ca.as_ref().filter(|ca| ca.present)?.root_fingerprint;
     (found != known).then(|| {
         Problem::error(
-            format!(
-                "The CA on {} has a different root",
-                desired.label(&desired.active)
-            ),
+            format!("The CA on {} has a different root", desired.label(&desired.active)),
             format!(
                 "Its root fingerprint is {found}, but the state has {known}. Existing \
                  certificates are not valid under the new root. Nothing was changed."

@@ -8,10 +8,7 @@ use crate::name::NodeKey;
 /// The standbys that were unreachable when the change began. The change skips them.
 pub fn unreachable_standbys(desired: &Desired, observed: &Observed) -> BTreeSet<NodeKey> {
     let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
-    standbys
-        .filter(|key| observed.host(key).is_none())
-        .cloned()
-        .collect()
+    standbys.filter(|key| observed.host(key).is_none()).cloned().collect()
 }
 
 /// The manifest that a step writes on its host. Only `Activate` and `StandBy` change the node's
@@ -53,10 +50,7 @@ mod tests {
     fn a_restart_does_not_change_which_node_signs() {
         let before = read(&config());
         let (observed, node) = (observation_of(host(&before)), || before.active.clone());
-        let desired = Desired {
-            active: NodeKey::parse("9").expect("a key"),
-            ..before.clone()
-        };
+        let desired = Desired { active: NodeKey::parse("9").expect("a key"), ..before.clone() };
         assert!(manifest(&desired, &observed, &Step::RestartUnit { node: node() }).signs);
         assert!(!manifest(&desired, &observed, &Step::StandBy { node: node() }).signs);
     }

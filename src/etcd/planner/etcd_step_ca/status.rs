@@ -22,17 +22,13 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
                 "step-ca on {label} will not start again: {} is missing",
                 ca.lost.join(", ")
             ),
-            Some(ca) if ca.healthy && !ca.trial_error.is_empty() => format!(
-                "step-ca on {label} will not start again: {}",
-                ca.trial_error
-            ),
+            Some(ca) if ca.healthy && !ca.trial_error.is_empty() => {
+                format!("step-ca on {label} will not start again: {}", ca.trial_error)
+            }
             Some(ca) if ca.healthy => "ready".to_owned(),
             Some(ca) if ca.present => {
                 let unit = host.units.get(&names::unit(desired.instance.as_ref()));
-                format!(
-                    "step-ca on {label} is not responding{}",
-                    drop_in::because(unit)
-                )
+                format!("step-ca on {label} is not responding{}", drop_in::because(unit))
             }
             _ => format!("there is no CA on {label}"),
         },
@@ -62,18 +58,12 @@ mod tests {
         torn.ca.as_mut().expect("a CA").lost = vec!["/etc/step-ca/x".to_owned()];
         stop(&mut host);
         for (observed, expected) in [
-            (
-                observation_of(host),
-                "step-ca on node 1 (10.0.1.10) is not responding",
-            ),
+            (observation_of(host), "step-ca on node 1 (10.0.1.10) is not responding"),
             (
                 observation_of(torn),
                 "step-ca on node 1 (10.0.1.10) will not start again: /etc/step-ca/x is missing",
             ),
-            (
-                observation_of(bare()),
-                "there is no CA on node 1 (10.0.1.10)",
-            ),
+            (observation_of(bare()), "there is no CA on node 1 (10.0.1.10)"),
             (lost(), "node 1 (10.0.1.10) is unreachable"),
             (Observed::default(), "node 1 (10.0.1.10) was not observed"),
         ] {

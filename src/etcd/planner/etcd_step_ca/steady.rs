@@ -12,10 +12,8 @@ use crate::{
 
 /// Whether the observations differ in nothing that a plan or a user would notice.
 pub(super) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
-    volatile_facts::is_same(
-        &without_consumers(desired, now),
-        &without_consumers(desired, before),
-    ) && plan(desired, now) == plan(desired, before)
+    volatile_facts::is_same(&without_consumers(desired, now), &without_consumers(desired, before))
+        && plan(desired, now) == plan(desired, before)
         && drift(desired, now) == drift(desired, before)
 }
 

@@ -57,53 +57,45 @@ impl Step {
             Self::InstallBinaries { node } => {
                 (node, format!("install step-ca and step on node {node}"))
             }
-            Self::Initialise { node } => (
-                node,
-                format!("create or update the CA's keys and configuration on node {node}"),
-            ),
+            Self::Initialise { node } => {
+                (node, format!("create or update the CA's keys and configuration on node {node}"))
+            }
             Self::CopyKeys { node, from } => (
                 node,
                 format!("copy the CA's keys from node {from} to node {node}, encrypted end to end"),
             ),
-            Self::RestoreKeys { node } => (
-                node,
-                format!("restore the CA's keys from a backup on node {node}"),
-            ),
-            Self::RenewIntermediate { node } => (
-                node,
-                format!("renew the intermediate under the same root on node {node}"),
-            ),
-            Self::InstallIntermediate { node } => (
-                node,
-                format!("install the signed intermediate on node {node}"),
-            ),
+            Self::RestoreKeys { node } => {
+                (node, format!("restore the CA's keys from a backup on node {node}"))
+            }
+            Self::RenewIntermediate { node } => {
+                (node, format!("renew the intermediate under the same root on node {node}"))
+            }
+            Self::InstallIntermediate { node } => {
+                (node, format!("install the signed intermediate on node {node}"))
+            }
             Self::Configure { node } => {
                 (node, format!("write the CA's configuration on node {node}"))
             }
             Self::WriteFiles { node } => (node, format!("write the systemd unit on node {node}")),
-            Self::WriteSudoRules { node } => (
-                node,
-                format!("update the sudo rules for may_issue on node {node}"),
-            ),
-            Self::RetirePrevious { node, unit } => (
-                node,
-                format!("stop and disable {unit} of the previous tool on node {node}"),
-            ),
+            Self::WriteSudoRules { node } => {
+                (node, format!("update the sudo rules for may_issue on node {node}"))
+            }
+            Self::RetirePrevious { node, unit } => {
+                (node, format!("stop and disable {unit} of the previous tool on node {node}"))
+            }
             Self::EnableUnit { node } => (node, format!("enable the systemd unit on node {node}")),
             Self::StartUnit { node } => (node, format!("start step-ca on node {node}")),
-            Self::RestartUnit { node } => (
-                node,
-                format!("restart step-ca on node {node}; signing pauses briefly"),
-            ),
+            Self::RestartUnit { node } => {
+                (node, format!("restart step-ca on node {node}; signing pauses briefly"))
+            }
             Self::AwaitHealthy { node } => {
                 (node, format!("wait until step-ca on node {node} responds"))
             }
             Self::Activate { node } => (node, format!("make node {node} the active node")),
             Self::StandBy { node } => (node, format!("make node {node} a standby")),
-            Self::ClaimCreation { node } => (
-                node,
-                format!("mark the creation as complete on node {node}"),
-            ),
+            Self::ClaimCreation { node } => {
+                (node, format!("mark the creation as complete on node {node}"))
+            }
         }
     }
 

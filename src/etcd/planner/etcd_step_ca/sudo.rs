@@ -24,15 +24,14 @@ fn file(desired: &Desired) -> Option<RenderedFile> {
         for user in users {
             let _ = writeln!(
                 rules,
-                "\"{user}\" ALL=(root) NOPASSWD: {TIMER_HELPER} issue --cluster {cluster} --ca {ca}"
+                "\"{user}\" ALL=(root) NOPASSWD: {TIMER_HELPER} issue --cluster {cluster} --ca \
+                 {ca}"
             );
         }
     }
     let content = format!("# Written by terraform-provider-etcd.\n{rules}");
-    (!rules.is_empty()).then(|| RenderedFile {
-        mode: 0o440,
-        ..RenderedFile::public(path(ca), content)
-    })
+    (!rules.is_empty())
+        .then(|| RenderedFile { mode: 0o440, ..RenderedFile::public(path(ca), content) })
 }
 
 /// The items that write or remove the sudoers file.
@@ -79,7 +78,8 @@ mod tests {
         assert_eq!(
             rules.lines().nth(1),
             Some(
-                "\"%oncall\" ALL=(root) NOPASSWD: /opt/etcd-node/current/etcd-node issue --cluster k8s --ca main"
+                "\"%oncall\" ALL=(root) NOPASSWD: /opt/etcd-node/current/etcd-node issue \
+                 --cluster k8s --ca main"
             )
         );
         for (cluster, user) in [
@@ -97,9 +97,7 @@ mod tests {
     #[test]
     fn a_revoked_right_is_not_applied_while_a_node_is_unreachable() {
         let (desired, mut before) = (read(&config()), read(&config()));
-        before
-            .may_issue
-            .insert("k8s".to_owned(), vec!["ada".to_owned()]);
+        before.may_issue.insert("k8s".to_owned(), vec!["ada".to_owned()]);
         assert_eq!(before.not_applied(&desired, &lost()).len(), 1);
         assert!(desired.not_applied(&desired, &lost()).is_empty());
     }

@@ -24,8 +24,8 @@ fn expiry_warning(desired: &Desired, host: &str, what: &str, left_ms: i64) -> Pr
          each other.",
     )
     .with_hint(
-        "Before then, create a CA with a different name and set it as the \
-         issuer of the clusters. They switch to it without downtime.",
+        "Before then, create a CA with a different name and set it as the issuer of the clusters. \
+         They switch to it without downtime.",
     )
 }
 
@@ -37,21 +37,14 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
             continue;
         };
         for (what, not_after_ms) in host.ca.iter().flat_map(|ca| {
-            [
-                ("intermediate", ca.intermediate_not_after_ms),
-                ("root", ca.root_not_after_ms),
-            ]
+            [("intermediate", ca.intermediate_not_after_ms), ("root", ca.root_not_after_ms)]
         }) {
             let left_ms = not_after_ms - host.now_ms;
             let is_signed_by_parent = what == "intermediate"
                 && host.ca.as_ref().is_some_and(|ca| {
                     !ca.request_pem.is_empty() && ca.intermediate_fingerprint != ca.root_fingerprint
                 });
-            let soon_ms = if is_signed_by_parent {
-                SIGN_AGAIN_MS
-            } else {
-                SOON_MS
-            };
+            let soon_ms = if is_signed_by_parent { SIGN_AGAIN_MS } else { SOON_MS };
             if not_after_ms != 0 && host.now_ms != 0 && left_ms < soon_ms {
                 let warning = problems.push(expiry_warning(desired, &node.host, what, left_ms));
                 if is_signed_by_parent {
@@ -94,14 +87,8 @@ mod tests {
             summaries.collect::<Vec<_>>()
         };
         assert_eq!(warn(400), Vec::<String>::new());
-        assert_eq!(
-            warn(300),
-            ["CA main: its intermediate on 10.0.1.10 expires in 300 days"]
-        );
-        assert_eq!(
-            warn(-1),
-            ["CA main: its intermediate on 10.0.1.10 has expired"]
-        );
+        assert_eq!(warn(300), ["CA main: its intermediate on 10.0.1.10 expires in 300 days"]);
+        assert_eq!(warn(-1), ["CA main: its intermediate on 10.0.1.10 has expired"]);
     }
 
     #[test]

@@ -21,12 +21,20 @@ pub(crate) fn warn_if_full(what: &str, name: &str, host: &HostFacts, problems: &
         .space
         .iter()
         .filter(|(_, space)| space.free_bytes < WAL_SEGMENT_BYTES && !space.read_only);
-    let full: Vec<String> = full
-        .map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20))
-        .collect();
+    let full: Vec<String> =
+        full.map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20)).collect();
     if !full.is_empty() {
-        problems.warning(Path::NONE, format!("{what}: a disk of {name} is full"), format!("Free space: {}. A member exits when it cannot write, and an apply cannot repair that.", full.join(", "))).hint("Delete other \
-                 files or enlarge the disk, then apply.");
+        problems
+            .warning(
+                Path::NONE,
+                format!("{what}: a disk of {name} is full"),
+                format!(
+                    "Free space: {}. A member exits when it cannot write, and an apply cannot \
+                     repair that.",
+                    full.join(", ")
+                ),
+            )
+            .hint("Delete other files or enlarge the disk, then apply.");
     }
 }
 
@@ -80,43 +88,21 @@ mod tests {
         let mut host = HostFacts::default();
         host.space.insert(BINARIES.0.to_owned(), space);
         let mut problems = Problems::default();
-        check(
-            "h",
-            &host,
-            &[BINARIES, DATA],
-            &crate::config::node::NODES.key("1"),
-            &mut problems,
-        );
-        problems
-            .0
-            .into_iter()
-            .map(|problem| problem.summary)
-            .collect()
+        check("h", &host, &[BINARIES, DATA], &crate::config::node::NODES.key("1"), &mut problems);
+        problems.0.into_iter().map(|problem| problem.summary).collect()
     }
 
     #[test]
     fn reports_full_read_only_and_noexec_file_systems() {
-        let enough = SpaceFact {
-            free_bytes: 1 << 40,
-            ..SpaceFact::default()
-        };
+        let enough = SpaceFact { free_bytes: 1 << 40, ..SpaceFact::default() };
         assert_eq!(problems_of(enough.clone()), Vec::<String>::new());
+        assert_eq!(problems_of(SpaceFact::default()), ["Not enough free space in /opt on h"]);
         assert_eq!(
-            problems_of(SpaceFact::default()),
-            ["Not enough free space in /opt on h"]
-        );
-        assert_eq!(
-            problems_of(SpaceFact {
-                read_only: true,
-                ..enough.clone()
-            }),
+            problems_of(SpaceFact { read_only: true, ..enough.clone() }),
             ["/opt on h is read-only"]
         );
         assert_eq!(
-            problems_of(SpaceFact {
-                noexec: true,
-                ..enough
-            }),
+            problems_of(SpaceFact { noexec: true, ..enough }),
             ["/opt on h is mounted noexec"]
         );
     }
@@ -124,13 +110,7 @@ mod tests {
     #[test]
     fn a_full_disk_is_named_with_its_paths() {
         let space = |(path, free_bytes): (&str, u64)| {
-            (
-                path.to_owned(),
-                SpaceFact {
-                    free_bytes,
-                    ..SpaceFact::default()
-                },
-            )
+            (path.to_owned(), SpaceFact { free_bytes, ..SpaceFact::default() })
         };
         let host = HostFacts {
             space: [("/opt", 1 << 30), ("/data", 2 << 20)].map(space).into(),
@@ -139,10 +119,6 @@ mod tests {
         let mut problems = Problems::default();
         warn_if_full("Cluster k8s", "db1", &host, &mut problems);
         assert_eq!(problems.0[0].summary, "Cluster k8s: a disk of db1 is full");
-        assert!(
-            problems.0[0]
-                .detail()
-                .starts_with("Free space: 2 MiB in /data. ")
-        );
+        assert!(problems.0[0].detail().starts_with("Free space: 2 MiB in /data. "));
     }
 }

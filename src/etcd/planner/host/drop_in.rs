@@ -11,9 +11,7 @@ const FOR_ALL: [&str; 2] = ["service.d", "timer.d"];
 pub(crate) fn own(unit: &UnitFact) -> Vec<&str> {
     let directory = |path: &str| path.rsplit('/').nth(1).unwrap_or_default().to_owned();
     let paths = unit.drop_ins.iter().map(String::as_str);
-    paths
-        .filter(|path| !FOR_ALL.contains(&directory(path).as_str()))
-        .collect()
+    paths.filter(|path| !FOR_ALL.contains(&directory(path).as_str())).collect()
 }
 
 /// The drop-ins that override a service's command or user. Returns `None` if there are none, or if
@@ -28,11 +26,7 @@ pub(crate) fn overriding<'a>(unit: &'a UnitFact, file: Option<&FileFact>) -> Opt
         return None;
     }
     let own = own(unit);
-    Some(if own.is_empty() {
-        unit.drop_ins.iter().map(String::as_str).collect()
-    } else {
-        own
-    })
+    Some(if own.is_empty() { unit.drop_ins.iter().map(String::as_str).collect() } else { own })
 }
 
 /// A suffix for a sentence about an unhealthy service, naming the drop-ins that may be the cause.
@@ -41,11 +35,7 @@ pub(crate) fn because(unit: Option<&UnitFact>) -> String {
     if drop_ins.is_empty() {
         return String::new();
     }
-    let verb = if drop_ins.len() == 1 {
-        "changes"
-    } else {
-        "change"
-    };
+    let verb = if drop_ins.len() == 1 { "changes" } else { "change" };
     format!(" ({} {verb} its unit)", drop_ins.join(" and "))
 }
 
@@ -81,10 +71,7 @@ mod tests {
     const DROP_IN: &str = "/etc/systemd/system/etcd-k8s-2.service.d/a.conf";
 
     fn file(content: &str) -> FileFact {
-        FileFact {
-            content: Some(content.to_owned()),
-            ..FileFact::default()
-        }
+        FileFact { content: Some(content.to_owned()), ..FileFact::default() }
     }
 
     fn unit(exec_start: &[&str], user: &str, drop_ins: &[&str]) -> UnitFact {
@@ -105,10 +92,7 @@ mod tests {
                 .map(|list| list.into_iter().map(str::to_owned).collect::<Vec<_>>())
         };
         let expected = Some(vec![DROP_IN.to_owned()]);
-        assert_eq!(
-            found(&unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN])),
-            expected
-        );
+        assert_eq!(found(&unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN])), expected);
         assert_eq!(found(&unit(&[OWN, OWN], "etcd", &[DROP_IN])), expected);
         assert_eq!(found(&unit(&[OWN], "", &[DROP_IN])), expected);
         let vendors = "/usr/lib/systemd/system/service.d/10-timeout-abort.conf";
@@ -124,10 +108,7 @@ mod tests {
     #[test]
     fn an_edited_unit_file_is_repaired_first() {
         let sleeps = unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN]);
-        let edited = FileFact {
-            sha256: "other".to_owned(),
-            ..file(FILE)
-        };
+        let edited = FileFact { sha256: "other".to_owned(), ..file(FILE) };
         assert_eq!(overriding(&sleeps, Some(&edited)), None);
         assert_eq!(overriding(&sleeps, None), None);
     }

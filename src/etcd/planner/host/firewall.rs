@@ -34,10 +34,9 @@ impl Firewall {
                 let commands: Option<Vec<String>> = chains.iter().map(insert).collect();
                 Some(commands?.join(" && "))
             }
-            Self::Iptables | Self::Ip6tables => Some(format!(
-                "{} -I INPUT -p tcp --dport {port} -j ACCEPT",
-                self.name()
-            )),
+            Self::Iptables | Self::Ip6tables => {
+                Some(format!("{} -I INPUT -p tcp --dport {port} -j ACCEPT", self.name()))
+            }
         }
     }
 
@@ -61,7 +60,8 @@ fn is_plain(word: &str) -> bool {
     !word.is_empty() && word.chars().all(is_allowed)
 }
 
-/// Sentences that say how to open `port` on each of the hosts. Hosts with the same firewall share one.
+/// Sentences that say how to open `port` on each of the hosts. Hosts with the same firewall share
+/// one.
 pub(crate) fn advice<'a>(
     hosts: impl IntoIterator<Item = (&'a str, Option<&'a Firewall>)>,
     port: u16,
@@ -78,7 +78,8 @@ pub(crate) fn advice<'a>(
         match firewall {
             Some(firewall) => firewall.advice(&hosts, port),
             None => format!(
-                "No host firewall was detected on {hosts}, so check the security group or network firewall."
+                "No host firewall was detected on {hosts}, so check the security group or network \
+                 firewall."
             ),
         }
     };
@@ -103,9 +104,7 @@ mod tests {
 
     #[test]
     fn names_each_firewall_once_with_its_command() {
-        let chains = ["inet filter input", "ip site in"]
-            .map(str::to_owned)
-            .into();
+        let chains = ["inet filter input", "ip site in"].map(str::to_owned).into();
         let (nftables, internal) = (Firewall::Nftables { chains }, firewalld("internal"));
         let hosts = [
             ("a", Some(&Firewall::Ufw)),
@@ -128,7 +127,8 @@ mod tests {
     fn prints_no_command_with_a_name_that_a_shell_would_interpret() {
         assert_eq!(
             advice([("a", Some(&firewalld("my zone;")))], 2380),
-            "On a, firewalld is active: allow the port there. A security group or network firewall may also block the port."
+            "On a, firewalld is active: allow the port there. A security group or network \
+             firewall may also block the port."
         );
     }
 }

@@ -6,9 +6,7 @@ use crate::observation::facts::HostFacts;
 
 /// Directories that the provider's sandboxed services cannot access, or that do not survive a
 /// reboot.
-const UNUSABLE: [&str; 7] = [
-    "/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc",
-];
+const UNUSABLE: [&str; 7] = ["/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc"];
 
 /// Rejects paths that are not absolute and normalized, or that `who` cannot access. Returns whether
 /// the path is valid.
@@ -22,9 +20,7 @@ pub(crate) fn check(
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
     let is_path = path.starts_with('/')
         && path.bytes().all(plain)
-        && path[1..]
-            .split('/')
-            .all(|part| !matches!(part, "" | "." | ".."));
+        && path[1..].split('/').all(|part| !matches!(part, "" | "." | ".."));
     if !is_path {
         let detail = format!(
             "\"{path}\" must be a normalized absolute path of letters, digits, dots, hyphens and \

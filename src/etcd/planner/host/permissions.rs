@@ -6,8 +6,8 @@ use model::Problems;
 
 use crate::observation::facts::{FileFact, FileKind, HostFacts};
 
-/// Directories above binaries. Each may be a symlink, for which the helper reports the target's owner and mode if root
-/// owns the link.
+/// Directories above binaries. Each may be a symlink, for which the helper reports the target's
+/// owner and mode if root owns the link.
 pub(super) const ABOVE_BINARIES: [&str; 5] =
     ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
 
@@ -35,8 +35,8 @@ pub(crate) fn exposed(
         .then(|| format!("{path} has group {}, expected {group}", fact.group))
 }
 
-/// The drift of a root-owned directory that services traverse. A pre-existing directory keeps its group and mode, as
-/// long as every service can traverse it and only root can replace its contents.
+/// The drift of a root-owned directory that services traverse. A pre-existing directory keeps its
+/// group and mode, as long as every service can traverse it and only root can replace its contents.
 pub(crate) fn directory_drift(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     if fact.is_created {
         return exposed(path, fact, mode, "root", "root");
@@ -44,7 +44,8 @@ pub(crate) fn directory_drift(path: &str, fact: &FileFact, mode: u32) -> Option<
     let is_open_to_group = fact.mode & 0o020 != 0 && fact.group != "root";
     if fact.user != "root" || is_open_to_group || fact.mode & 0o002 != 0 {
         return Some(format!(
-            "{path} has mode {:04o} and owner {}:{}: users other than root can replace its contents",
+            "{path} has mode {:04o} and owner {}:{}: users other than root can replace its \
+             contents",
             fact.mode, fact.user, fact.group
         ));
     }
@@ -62,10 +63,7 @@ pub(crate) fn check_symlinks(
     problems: &mut Problems,
 ) {
     for path in ABOVE_BINARIES {
-        let link = host
-            .files
-            .get(path)
-            .filter(|fact| fact.kind == FileKind::Link);
+        let link = host.files.get(path).filter(|fact| fact.kind == FileKind::Link);
         if let Some(detail) = link.and_then(|link| unusable_symlink(path, link)) {
             problems.error(
                 place.clone(),
@@ -78,30 +76,26 @@ pub(crate) fn check_symlinks(
 
 fn unusable_symlink(path: &str, link: &FileFact) -> Option<String> {
     let mut target = PathBuf::new();
-    for part in Path::new(path)
-        .with_file_name(&link.link_target)
-        .components()
-    {
+    for part in Path::new(path).with_file_name(&link.link_target).components() {
         if part == Component::ParentDir {
             target.pop();
         } else {
             target.push(part);
         }
     }
-    let hidden = HIDDEN_FROM_UNITS
-        .into_iter()
-        .find(|hidden| target.starts_with(hidden));
+    let hidden = HIDDEN_FROM_UNITS.into_iter().find(|hidden| target.starts_with(hidden));
     let target = target.display();
     if let Some(hidden) = hidden {
         return Some(format!(
-            "{path} is a symlink to {target}, and systemd hides {hidden} from the services that this provider installs. \
-             Replace the link with a bind mount of {target}, or move the directory. Nothing was changed."
+            "{path} is a symlink to {target}, and systemd hides {hidden} from the services that \
+             this provider installs. Replace the link with a bind mount of {target}, or move the \
+             directory. Nothing was changed."
         ));
     }
     (link.mode == 0o777 && link.user != "root").then(|| {
         format!(
-            "{path} is a symlink to {target} that the user {} controls. If the target is right, run \
-             `chown -h root {path} {target}`. Nothing was changed.",
+            "{path} is a symlink to {target} that the user {} controls. If the target is right, \
+             run `chown -h root {path} {target}`. Nothing was changed.",
             link.user
         )
     })
@@ -144,28 +138,17 @@ mod tests {
             directory_drift("/etc/etcd", &fact, PUBLIC)
         };
         assert_eq!(sentence_for(0o755, "root:root", true), None);
-        for (mode, owner) in [
-            (0o700, "root:root"),
-            (0o777, "root:root"),
-            (0o755, "eve:eve"),
-        ] {
+        for (mode, owner) in [(0o700, "root:root"), (0o777, "root:root"), (0o755, "eve:eve")] {
             let sentence =
                 sentence_for(mode, owner, true).expect("a managed directory must match exactly");
             assert!(sentence.contains("expected 0755 and root"), "{sentence}");
         }
-        for (mode, owner) in [
-            (0o755, "root:staff"),
-            (0o775, "root:root"),
-            (0o711, "root:root"),
-        ] {
+        for (mode, owner) in [(0o755, "root:staff"), (0o775, "root:root"), (0o711, "root:root")] {
             assert_eq!(sentence_for(mode, owner, false), None);
         }
-        for (mode, owner) in [
-            (0o755, "etcd:etcd"),
-            (0o700, "997:root"),
-            (0o775, "root:etcd"),
-            (0o777, "root:root"),
-        ] {
+        for (mode, owner) in
+            [(0o755, "etcd:etcd"), (0o700, "997:root"), (0o775, "root:etcd"), (0o777, "root:root")]
+        {
             let sentence = sentence_for(mode, owner, false).expect("others can write it");
             assert!(sentence.contains("users other than root"), "{sentence}");
         }

@@ -38,10 +38,7 @@ impl RenderedFile {
 
     /// A unit file.
     pub fn unit(name: &str, content: String) -> Self {
-        Self {
-            unit: true,
-            ..Self::public(unit_path(name), content)
-        }
+        Self { unit: true, ..Self::public(unit_path(name), content) }
     }
 }
 

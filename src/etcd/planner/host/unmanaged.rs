@@ -1,4 +1,5 @@
-//! Finds files of other tools at the paths of binaries and units. The helper never replaces them, so an apply would fail.
+//! Finds files of other tools at the paths of binaries and units. The helper never replaces them,
+//! so an apply would fail.
 
 use model::{Path, Problems};
 use semver::Version;
@@ -15,7 +16,8 @@ const PROJECTS: [(&str, &[&str]); 3] = [
     ("/opt/step-ca/", &["step-ca"]),
 ];
 
-/// The observed paths that are in no ledger entry. A host that has the resource was checked before it was prepared.
+/// The observed paths that are in no ledger entry. A host that has the resource was checked before
+/// it was prepared.
 fn unmanaged(host: &HostFacts) -> impl Iterator<Item = (&String, &FileFact)> {
     let files = host.files.iter();
     files.filter(|(_, file)| host.owner.is_none() && file.owner.is_empty())
@@ -25,7 +27,8 @@ fn version_after(path: &str, prefix: &str) -> Option<Version> {
     Version::parse(path.strip_prefix(prefix)?).ok()
 }
 
-/// Refuses unmanaged files where the binaries of a release, or the link that units start, would be installed.
+/// Refuses unmanaged files where the binaries of a release, or the link that units start, would be
+/// installed.
 pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problems: &mut Problems) {
     for (path, file) in unmanaged(host) {
         let mut projects = PROJECTS.into_iter();
@@ -42,8 +45,9 @@ pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problem
                 problems.warning(
                     place.clone(),
                     format!("{path} on {name} has binaries that this provider did not install"),
-                    "The apply uses them if they are identical to those of the release archive, and fails before it \
-                     starts a service if they differ. It never replaces or removes them.",
+                    "The apply uses them if they are identical to those of the release archive, \
+                     and fails before it starts a service if they differ. It never replaces or \
+                     removes them.",
                 );
             }
             !is_complete
@@ -56,8 +60,9 @@ pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problem
     }
 }
 
-/// Refuses an unmanaged file at the path of an observed unit for which `is_needed` holds. It reports at most one,
-/// and none after another error: another tool's installation, or a lost ledger, would cause many.
+/// Refuses an unmanaged file at the path of an observed unit for which `is_needed` holds. It
+/// reports at most one, and none after another error: another tool's installation, or a lost
+/// ledger, would cause many.
 pub(crate) fn check_units(
     name: &str,
     host: &HostFacts,
@@ -74,8 +79,17 @@ pub(crate) fn check_units(
 
 /// Reports a path that the provider needs and that something else occupies.
 pub(crate) fn refuse(name: &str, path: &str, place: &Path, problems: &mut Problems) {
-    problems.error(place.clone(), format!("{path} on {name} is not managed by this provider"), "The provider needs this path, and never replaces the files of another tool. Nothing was changed.").hint("Choose another name or version if the path contains one. Otherwise, change whatever uses the path so that it \
-         works from another one, and move it there.");
+    problems
+        .error(
+            place.clone(),
+            format!("{path} on {name} is not managed by this provider"),
+            "The provider needs this path, and never replaces the files of another tool. Nothing \
+             was changed.",
+        )
+        .hint(
+            "Choose another name or version if the path contains one. Otherwise, change whatever \
+             uses the path so that it works from another one, and move it there.",
+        );
 }
 
 #[cfg(test)]
@@ -85,30 +99,18 @@ mod tests {
 
     fn host(files: &[(&str, FileKind, &str)]) -> HostFacts {
         let file = |(path, kind, target): &(&str, FileKind, &str)| {
-            let fact = FileFact {
-                kind: *kind,
-                link_target: (*target).to_owned(),
-                ..FileFact::default()
-            };
+            let fact =
+                FileFact { kind: *kind, link_target: (*target).to_owned(), ..FileFact::default() };
             ((*path).to_owned(), fact)
         };
-        HostFacts {
-            files: files.iter().map(file).collect(),
-            ..bare()
-        }
+        HostFacts { files: files.iter().map(file).collect(), ..bare() }
     }
 
     /// Whether each problem is an error.
     fn problems(host: &HostFacts) -> Vec<bool> {
         let mut problems = Problems::default();
         check_binaries("a", host, &Path::NONE, &mut problems);
-        check_units(
-            "a",
-            host,
-            |path| path.contains("k8s"),
-            &Path::NONE,
-            &mut problems,
-        );
+        check_units("a", host, |path| path.contains("k8s"), &Path::NONE, &mut problems);
         problems.0.iter().map(model::Problem::is_error).collect()
     }
 
@@ -135,11 +137,7 @@ mod tests {
             ("/opt/bin", FileKind::Directory, ""),
             ("/opt/bin/step-ca", FileKind::File, ""),
             ("/opt/bin/etcd-archive", FileKind::Directory, ""),
-            (
-                "/opt/bin/etcd-3.5.35",
-                FileKind::Link,
-                "/opt/etcd/3.5.35/etcd",
-            ),
+            ("/opt/bin/etcd-3.5.35", FileKind::Link, "/opt/etcd/3.5.35/etcd"),
             ("/opt/step/0.30.2", FileKind::Directory, ""),
             ("/etc/systemd/system/other.service", FileKind::File, ""),
         ]);

@@ -40,7 +40,8 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         problems.warning(
             first.clone(),
             format!("{noun} {} cannot be checked yet", hosts.join(", ")),
-            "This is expected if the same apply creates the machines. Otherwise, check the addresses and SSH access.",
+            "This is expected if the same apply creates the machines. Otherwise, check the \
+             addresses and SSH access.",
         );
     }
 }
@@ -97,7 +98,8 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &Path, problems: &
     }
 }
 
-/// The facts of a host that is to be admitted. If it is unreachable, a warning says that it cannot be checked `when`.
+/// The facts of a host that is to be admitted. If it is unreachable, a warning says that it cannot
+/// be checked `when`.
 pub(crate) fn reachable<'a>(
     fact: Option<&'a Fact<HostFacts>>,
     name: &str,
@@ -107,11 +109,7 @@ pub(crate) fn reachable<'a>(
 ) -> Option<&'a HostFacts> {
     if let Fact::Unknown(why) = fact? {
         let cause = format!("{why}. This is expected if the same apply creates the host.");
-        problems.warning(
-            place.clone(),
-            format!("Host {name} cannot be checked {when}"),
-            cause,
-        );
+        problems.warning(place.clone(), format!("Host {name} cannot be checked {when}"), cause);
     }
     fact?.known()
 }
@@ -120,7 +118,8 @@ pub(crate) fn reachable<'a>(
 pub(crate) fn refuse_existing(what: &str, name: &Name, host: &str, problems: &mut Problems) {
     let cause = "This provider created it, but it is not in this state. Nothing was changed.";
     let hint = format!(
-        "Import it with the ID {name}@{host}. If you have only renamed the resource, add a `moved` block instead."
+        "Import it with the ID {name}@{host}. If you have only renamed the resource, add a \
+         `moved` block instead."
     );
     let summary = format!("{what} {name} already exists on {host}");
     problems.error(Common::NAME, summary, cause).hint(hint);

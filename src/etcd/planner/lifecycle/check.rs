@@ -25,12 +25,8 @@ pub enum Stage {
 pub(crate) const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 
 /// Something is about to be written to hosts that were just observed, or is planned for new hosts.
-pub(crate) const ALL_WRITES: &[Stage] = &[
-    Stage::PlanCreation,
-    Stage::Creation,
-    Stage::PlanJoin,
-    Stage::Change,
-];
+pub(crate) const ALL_WRITES: &[Stage] =
+    &[Stage::PlanCreation, Stage::Creation, Stage::PlanJoin, Stage::Change];
 
 /// A change that adds hosts is planned, or about to begin.
 pub(crate) const JOINS: &[Stage] = &[Stage::PlanJoin, Stage::Change];

@@ -1,5 +1,5 @@
-//! Compares the hosts' clocks with the controller's. That also reveals skew between the hosts of different resources, such
-//! as a member and its CA.
+//! Compares the hosts' clocks with the controller's. That also reveals skew between the hosts of
+//! different resources, such as a member and its CA.
 
 use std::ops::RangeInclusive;
 
@@ -9,10 +9,12 @@ use crate::{
     config::node::NodeConfig, lifecycle::on_hosts::OnHosts, observation::observed::Observed,
 };
 
-/// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute apart.
+/// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute
+/// apart.
 const MAX_SKEW_S: i64 = 30;
 
-/// Warns about each host whose time is outside `period_ms`, the controller's time from before to after the observation.
+/// Warns about each host whose time is outside `period_ms`, the controller's time from before to
+/// after the observation.
 pub fn warn<D: OnHosts>(
     desired: &D,
     observed: &Observed,
@@ -27,17 +29,14 @@ pub fn warn<D: OnHosts>(
         problems
             .warning(
                 NodeConfig::path(key.as_str(), NodeConfig::HOST),
-                format!(
-                    "The clock of {} is {skew} this machine's",
-                    desired.label(key)
-                ),
+                format!("The clock of {} is {skew} this machine's", desired.label(key)),
                 "A host that is more than a minute behind its CA rejects new certificates as not \
-             valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
-             clock that is 15 minutes off.",
+                 valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
+                 clock that is 15 minutes off.",
             )
             .hint(
-                "Run `timedatectl` on that host and check the \
-             time on this machine. Synchronize the clock that is wrong, for example with chrony.",
+                "Run `timedatectl` on that host and check the time on this machine. Synchronize \
+                 the clock that is wrong, for example with chrony.",
             );
     }
     problems

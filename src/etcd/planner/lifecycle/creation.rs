@@ -59,9 +59,8 @@ pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut P
              them as its own. Nothing was changed.",
         )
         .hint(format!(
-            "Restore /var/lib/etcd-node/ledger.json \
-             on {host} from a backup (its second copy is /etc/etcd-node/ledger.json), and plan \
-             again.{fallback}"
+            "Restore /var/lib/etcd-node/ledger.json on {host} from a backup (its second copy is \
+             /etc/etcd-node/ledger.json), and plan again.{fallback}"
         ));
 }
 
@@ -72,10 +71,7 @@ mod tests {
 
     fn host(owner: Option<&str>, journal: Option<&str>) -> Fact<HostFacts> {
         Fact::Known(HostFacts {
-            owner: owner.map(|id| OwnerFact {
-                id: id.to_owned(),
-                ..OwnerFact::default()
-            }),
+            owner: owner.map(|id| OwnerFact { id: id.to_owned(), ..OwnerFact::default() }),
             journal: journal.map(|id| JournalFact {
                 id: id.to_owned(),
                 fingerprint: "w".to_owned(),
@@ -102,10 +98,7 @@ mod tests {
         // Interrupted while writing the entries, or a host has been reinstalled since.
         assert_eq!(id([started(), bare(), bare()]).as_deref(), Some("1"));
         let unreachable = Fact::Unknown("it is off".to_owned());
-        assert_eq!(
-            id([started(), unreachable, started()]).as_deref(),
-            Some("1")
-        );
+        assert_eq!(id([started(), unreachable, started()]).as_deref(), Some("1"));
         // A leftover entry of a cluster that is in a state.
         let in_state = host(Some("1"), None);
         assert_eq!(id([started(), in_state, bare()]), None);

@@ -67,11 +67,7 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
 /// empty.
 pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
     let mut observed = view.observed.clone();
-    for key in view
-        .before
-        .iter()
-        .flat_map(|before| view.desired.joining(before))
-    {
+    for key in view.before.iter().flat_map(|before| view.desired.joining(before)) {
         let bare = || Fact::Known(HostFacts::default());
         observed.hosts.entry(key).or_insert_with(bare);
     }
@@ -87,10 +83,7 @@ pub(crate) fn drift<D: OnHosts, S>(
     let mut sentences = Vec::new();
     for key in desired.nodes().keys() {
         let found = observed.host(key).map(|host| find(key, host));
-        let found = found
-            .into_iter()
-            .flatten()
-            .filter_map(|finding| finding.cause.into_drift());
+        let found = found.into_iter().flatten().filter_map(|finding| finding.cause.into_drift());
         sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.label(key))));
     }
     sentences.sort();
@@ -108,10 +101,7 @@ pub(crate) fn of_files(
     let mut found = Vec::new();
     for path in directories {
         let fact = host.files.get(*path);
-        found.extend(
-            fact.and_then(|fact| directory_drift(path, fact, PUBLIC))
-                .map(Cause::Drift),
-        );
+        found.extend(fact.and_then(|fact| directory_drift(path, fact, PUBLIC)).map(Cause::Drift));
     }
     if host.timer_helper == Some(false) {
         found.push(Cause::Drift(
@@ -134,9 +124,7 @@ pub(crate) fn of_files(
             found.push(Cause::Drift(format!("{unit} {fault}")));
         } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
             let state = fact.map_or("missing", |fact| &fact.active_state);
-            found.push(Cause::Drift(format!(
-                "{unit} is {state}, or is not enabled"
-            )));
+            found.push(Cause::Drift(format!("{unit} is {state}, or is not enabled")));
         }
     }
     found
@@ -150,11 +138,7 @@ mod tests {
     #[test]
     fn an_active_timer_that_cannot_fire_is_drift() {
         let drift = |load_state: &str, is_elapsed| {
-            let timer = UnitFact {
-                load_state: load_state.to_owned(),
-                is_elapsed,
-                ..running()
-            };
+            let timer = UnitFact { load_state: load_state.to_owned(), is_elapsed, ..running() };
             let mut host = bare();
             host.units.insert("a.timer".to_owned(), timer);
             let found = of_files(&host, &[], &[], &["a.timer".to_owned()]).into_iter();
@@ -162,9 +146,6 @@ mod tests {
         };
         assert_eq!(drift("loaded", false), "");
         assert_eq!(drift("loaded", true), "a.timer has no next run");
-        assert_eq!(
-            drift("bad-setting", false),
-            "a.timer is not loaded (bad-setting)"
-        );
+        assert_eq!(drift("bad-setting", false), "a.timer is not loaded (bad-setting)");
     }
 }

@@ -88,7 +88,8 @@ impl NodeChange<'_> {
             || (self.announces_machine() && known.host(self.key).is_none())
     }
 
-    /// Whether the node was found under both hosts. Only a fresh observation of the previous one can tell a clone from a new address.
+    /// Whether the node was found under both hosts. Only a fresh observation of the previous one
+    /// can tell a clone from a new address.
     pub fn is_found_twice(self, known: &Observed, probed: &Observed) -> bool {
         self.was.host != self.now.host
             && [known, probed]
@@ -96,7 +97,8 @@ impl NodeChange<'_> {
                 .all(|facts| NodeIdentity::of(self.key, facts) == NodeIdentity::Same)
     }
 
-    /// Identifies the machine in `probed`, which the new settings lead to. `previous` is what the previous settings lead to now.
+    /// Identifies the machine in `probed`, which the new settings lead to. `previous` is what the
+    /// previous settings lead to now.
     pub fn identify(
         self,
         known: &Observed,
@@ -122,18 +124,18 @@ impl NodeChange<'_> {
     }
 }
 
-/// What an apply has to disrupt if it finds these machines empty. The last plan can run while they are still booting.
+/// What an apply has to disrupt if it finds these machines empty. The last plan can run while they
+/// are still booting.
 pub fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {
     let mut view = view.clone();
     for key in keys {
-        view.observed
-            .replace_machine(key, Fact::Known(HostFacts::default()));
+        view.observed.replace_machine(key, Fact::Known(HostFacts::default()));
     }
     D::outlook(&view).consent
 }
 
-/// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has failed. The move would
-/// remove the node from that machine.
+/// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has
+/// failed. The move would remove the node from that machine.
 pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problems: &mut Problems) {
     let Some(before) = &view.before else { return };
     for key in keys {
@@ -143,20 +145,42 @@ pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problem
             && NodeIdentity::of(key, &view.observed) == NodeIdentity::Same
             && view.observed.host(key).is_some_and(is_own)
         {
-            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("Host {host} answered too late to be identified"), format!("It is the machine of node \"{key}\", or a copy of it. The node was not changed.")).hint("Apply again.");
+            problems
+                .error(
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                    format!("Host {host} answered too late to be identified"),
+                    format!(
+                        "It is the machine of node \"{key}\", or a copy of it. The node was not \
+                         changed."
+                    ),
+                )
+                .hint("Apply again.");
         }
     }
 }
 
-/// Refuses to put a node on the clone of another node's machine, because two machines must not share a key.
+/// Refuses to put a node on the clone of another node's machine, because two machines must not
+/// share a key.
 pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Problems {
     let (mut observed, mut problems) = (view.observed.clone(), Problems::default());
     observed.hosts.extend(new_hosts.hosts.clone());
     for key in new_hosts.hosts.keys() {
         if let NodeIdentity::Cloned(original) = NodeIdentity::of(key, &observed) {
             let (desired, what) = (&view.desired, D::WHAT);
-            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("Host {} is a clone of the machine of node \"{original}\"", desired.nodes()[key].host), "It has a copy of that node's keys and files. Nothing was changed.").hint(format!("Create the machine from an image \
-                     without the {what}. Or give the clone its own /etc/machine-id, and run this on it:\n  {}", leave_command(&desired.owner(), desired.id())));
+            problems
+                .error(
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                    format!(
+                        "Host {} is a clone of the machine of node \"{original}\"",
+                        desired.nodes()[key].host
+                    ),
+                    "It has a copy of that node's keys and files. Nothing was changed.",
+                )
+                .hint(format!(
+                    "Create the machine from an image without the {what}. Or give the clone its \
+                     own /etc/machine-id, and run this on it:\n  {}",
+                    leave_command(&desired.owner(), desired.id())
+                ));
         }
     }
     problems
@@ -214,11 +238,7 @@ mod tests {
             // An interrupted move has written the manifest.
             (node("b", "vm1"), down, &at("n", "b", Some("1")), New),
         ] {
-            let change = NodeChange {
-                key: &key("1"),
-                was: &node("a", "vm1"),
-                now: &now,
-            };
+            let change = NodeChange { key: &key("1"), was: &node("a", "vm1"), now: &now };
             let known = refreshed.clone().remembering(own);
             assert_eq!(
                 change.identify(&known, probed, known.host(change.key)),

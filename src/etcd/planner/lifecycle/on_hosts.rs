@@ -60,19 +60,21 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Refuses a run that may destroy the machines of these nodes, if the resource would not survive that. Core replaces
-    /// machines before it calls the resources on them, so the plan is the last chance.
+    /// Refuses a run that may destroy the machines of these nodes, if the resource would not
+    /// survive that. Core replaces machines before it calls the resources on them, so the plan is
+    /// the last chance.
     fn check_machine_loss(&self, _nodes: &[String], _known: &Observed) -> Problems {
         Problems::default()
     }
 
-    /// Whether the change to `desired` declares every machine lost, and `known` does not contradict that. The resource is then
-    /// created again under its ID.
+    /// Whether the change to `desired` declares every machine lost, and `known` does not contradict
+    /// that. The resource is then created again under its ID.
     fn is_recreated(&self, _desired: &Self, _known: &Observed) -> bool {
         false
     }
 
-    /// Whether the change to `desired` takes several updates, whose order depends on what the hosts report.
+    /// Whether the change to `desired` takes several updates, whose order depends on what the hosts
+    /// report.
     fn is_split(&self, _desired: &Self) -> bool {
         false
     }
@@ -87,7 +89,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether a node stays on the same machine. With an unchanged `host` it does, even if its address changes.
+    /// Whether a node stays on the same machine. With an unchanged `host` it does, even if its
+    /// address changes.
     fn stays(was: &Node, now: &Node) -> bool {
         was.address == now.address || was.host == now.host
     }
@@ -151,10 +154,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// A node's name in messages: `node 1 (10.0.1.10)`.
     fn label(&self, key: &NodeKey) -> String {
         let node = self.nodes().get(key);
-        node.map_or_else(
-            || format!("node {key}"),
-            |node| format!("node {key} ({})", node.host),
-        )
+        node.map_or_else(|| format!("node {key}"), |node| format!("node {key} ({})", node.host))
     }
 
     /// The nodes that the other configuration removes or moves to another host.
@@ -163,10 +163,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
             let now = desired.nodes().get(*key);
             now.is_some_and(|now| Self::stays(node, now))
         };
-        let leaving = self
-            .nodes()
-            .iter()
-            .filter(|node| Self::MAY_LEAVE && !stays(node));
+        let leaving = self.nodes().iter().filter(|node| Self::MAY_LEAVE && !stays(node));
         leaving.map(|(key, _)| key.clone()).collect()
     }
 
@@ -230,8 +227,8 @@ pub struct View<D: OnHosts> {
 }
 
 impl<D: OnHosts> View<D> {
-    /// Whether an existing node has a new `machine`. The refresh expected the previous machine's host key, so it may
-    /// have failed to observe the new one.
+    /// Whether an existing node has a new `machine`. The refresh expected the previous machine's
+    /// host key, so it may have failed to observe the new one.
     pub fn has_new_machine(&self) -> bool {
         let mut previous = self.before.iter().flat_map(OnHosts::nodes);
         previous.any(|(key, old)| {
@@ -280,22 +277,14 @@ pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Pro
         problems
             .error(
                 Path::NONE,
-                format!(
-                    "A different {} named {} is on {}",
-                    D::WHAT,
-                    desired.name(),
-                    node.host
-                ),
+                format!("A different {} named {} is on {}", D::WHAT, desired.name(), node.host),
                 format!(
                     "Its ID is {}, but the ID in this state is {}. Nothing was changed.",
                     other.id,
                     desired.id()
                 ),
             )
-            .hint(
-                "Remove \
-                 this resource from the state, and import the one on the host.",
-            );
+            .hint("Remove this resource from the state, and import the one on the host.");
     }
 }
 
@@ -314,20 +303,20 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("The new host of {} is unreachable", view.desired.label(key)),
                     format!(
-                        "The connection failed: {why}. Nothing was changed, and {} stays in \
-                     place.",
+                        "The connection failed: {why}. Nothing was changed, and {} stays in place.",
                         before.label(leaving)
                     ),
                 )
                 .hint(
-                    "Check the address and the host key, or wait until the machine \
-                     has booted. Then apply again.",
+                    "Check the address and the host key, or wait until the machine has booted. \
+                     Then apply again.",
                 );
         }
     }
 }
 
-/// Refuses to leave a host that the refresh could not reach, if the resource would leave something behind that must not stay.
+/// Refuses to leave a host that the refresh could not reach, if the resource would leave something
+/// behind that must not stay.
 pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
     let mut problems = Problems::default();
     let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
@@ -342,8 +331,8 @@ pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
                     format!("The host could not be observed: {why}. Nothing was changed."),
                 )
                 .hint(
-                    "If the host is permanently lost, set \
-                     forget_unreachable = true. Its files then stay on its disk.",
+                    "If the host is permanently lost, set forget_unreachable = true. Its files \
+                     then stay on its disk.",
                 );
         }
     }
@@ -353,20 +342,27 @@ pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
 /// The labels of the nodes whose hosts still have the resource.
 pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<String> {
     let has_it = |key: &&NodeKey| observed.host(key).is_some_and(|host| host.owner.is_some());
-    before
-        .nodes()
-        .keys()
-        .filter(has_it)
-        .map(|key| before.label(key))
-        .collect()
+    before.nodes().keys().filter(has_it).map(|key| before.label(key)).collect()
 }
 
 /// Refuses to create a resource again while a host that was declared lost has it.
 pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems {
     let (survivors, mut problems) = (survivors(before, observed), Problems::default());
     if !survivors.is_empty() {
-        problems.error(RESTORE.member(RestoreConfig::GONE_NODES), format!("Not all hosts of {} {} are lost", D::WHAT, before.name()), format!("It is still on {}, which could serve clients beside the restored data. Nothing was changed.", survivors.join(", "))).hint("Recover from \
-                 that data with restore.from = \"member:<key>\", which loses fewer writes. Or power those hosts off permanently.");
+        problems
+            .error(
+                RESTORE.member(RestoreConfig::GONE_NODES),
+                format!("Not all hosts of {} {} are lost", D::WHAT, before.name()),
+                format!(
+                    "It is still on {}, which could serve clients beside the restored data. \
+                     Nothing was changed.",
+                    survivors.join(", ")
+                ),
+            )
+            .hint(
+                "Recover from that data with restore.from = \"member:<key>\", which loses fewer \
+                 writes. Or power those hosts off permanently.",
+            );
     }
     problems
 }
@@ -394,9 +390,7 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
         return Vec::new();
     };
     let leaving = before.leaving(&view.desired).into_iter();
-    leaving
-        .map(|key| format!("remove the {} from {}", D::WHAT, before.label(&key)))
-        .collect()
+    leaving.map(|key| format!("remove the {} from {}", D::WHAT, before.label(&key))).collect()
 }
 
 /// The preview of an apply.
@@ -416,10 +410,6 @@ pub struct Outlook {
 impl Outlook {
     /// A preview without a refusal.
     pub(crate) fn of(steps: &[impl ToString], blocked: Vec<String>) -> Self {
-        Self {
-            steps: steps.iter().map(ToString::to_string).collect(),
-            blocked,
-            ..Self::default()
-        }
+        Self { steps: steps.iter().map(ToString::to_string).collect(), blocked, ..Self::default() }
     }
 }

@@ -55,10 +55,7 @@ fn steady(host: &HostFacts) -> HostFacts {
             file.sha256.clear();
         }
     }
-    let timers = host
-        .units
-        .keys()
-        .filter_map(|name| name.strip_suffix(".timer"));
+    let timers = host.units.keys().filter_map(|name| name.strip_suffix(".timer"));
     let triggered: Vec<String> = timers.map(|stem| format!("{stem}.service")).collect();
     for (name, unit) in &mut host.units {
         if triggered.contains(name) {
@@ -90,8 +87,8 @@ fn steady(host: &HostFacts) -> HostFacts {
     host
 }
 
-/// Resets a service that a timer starts to its state between two runs. Each refresh warns about a failed run from fresh
-/// facts.
+/// Resets a service that a timer starts to its state between two runs. Each refresh warns about a
+/// failed run from fresh facts.
 fn forget_run(service: &mut UnitFact) {
     "inactive".clone_into(&mut service.active_state);
     service.active_since_ms = 0;

@@ -44,8 +44,8 @@ pub struct HostFacts {
     pub certificates: BTreeMap<String, CertificateFact>,
     /// The local member, if it was queried.
     pub etcd: Option<EtcdFact>,
-    /// The local member as a client of another CA finds it, if an unfinished rotation or takeover has made it reject the
-    /// first query.
+    /// The local member as a client of another CA finds it, if an unfinished rotation or takeover
+    /// has made it reject the first query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd_in_rotation: Option<EtcdFact>,
     /// The local CA, if it was queried.
@@ -54,11 +54,12 @@ pub struct HostFacts {
     /// only the members of an unfinished change.
     #[serde(default, rename = "heard", skip_serializing_if = "BTreeSet::is_empty")]
     pub healthy_remote_voters: BTreeSet<u64>,
-    /// IDs of voters on other hosts that completed a read but reported no leader, as during an election. They are
-    /// serving, although their votes cannot be relied on. Not stored.
+    /// IDs of voters on other hosts that completed a read but reported no leader, as during an
+    /// election. They are serving, although their votes cannot be relied on. Not stored.
     #[serde(skip)]
     pub leaderless_remote_voters: BTreeSet<u64>,
-    /// The responses of the members of a cluster that is being migrated, by the endpoint that this host queried.
+    /// The responses of the members of a cluster that is being migrated, by the endpoint that this
+    /// host queried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub old_members: BTreeMap<String, EtcdFact>,
     /// Ports by number.
@@ -113,13 +114,15 @@ pub struct HostFacts {
     /// The `jobs` that appear to take backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backup_jobs: Vec<String>,
-    /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during a takeover.
+    /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during
+    /// a takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_backup_schedule: bool,
     /// The `jobs` that back a CA up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ca_backup_jobs: Vec<String>,
-    /// Whether an `etcd_backup_schedule` backs a CA up from this host. Only observed during a takeover.
+    /// Whether an `etcd_backup_schedule` backs a CA up from this host. Only observed during a
+    /// takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_ca_schedule: bool,
     /// Other services that use the addresses of the member, or will at boot.
@@ -145,7 +148,8 @@ pub enum Firewall {
         zone: String,
     },
     Ufw,
-    /// The base chains that discard packets, each as family, table and name. A packet must pass all of them.
+    /// The base chains that discard packets, each as family, table and name. A packet must pass all
+    /// of them.
     Nftables {
         chains: Vec<String>,
     },
@@ -278,11 +282,12 @@ pub struct UnitFact {
     /// The last journal message about why it is down. Not stored, because it changes constantly.
     #[serde(skip)]
     pub reason: String,
-    /// Why systemd could not set up its process. Only observed together with `reason`, and never stored.
+    /// Why systemd could not set up its process. Only observed together with `reason`, and never
+    /// stored.
     #[serde(skip)]
     pub setup_error: String,
-    /// It is an active timer that will never fire again. A timer whose service is running does not count, although systemd
-    /// shows no next run for it.
+    /// It is an active timer that will never fire again. A timer whose service is running does not
+    /// count, although systemd shows no next run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_elapsed: bool,
     /// It is a member that exits because its data is older than what its peers know of it.
@@ -298,10 +303,7 @@ impl UnitFact {
 
     /// Whether it is running or starting.
     pub fn is_up(&self) -> bool {
-        matches!(
-            self.active_state.as_str(),
-            "active" | "activating" | "reloading"
-        )
+        matches!(self.active_state.as_str(), "active" | "activating" | "reloading")
     }
 
     /// Why a timer will not fire even if it is started, as the predicate of a sentence.
@@ -392,7 +394,8 @@ fn is_zero(number: &i64) -> bool {
 pub struct EtcdFact {
     /// Whether it responded.
     pub reachable: bool,
-    /// Whether a request timed out even with the long timeout for slow hosts, as opposed to being refused. Not stored.
+    /// Whether a request timed out even with the long timeout for slow hosts, as opposed to being
+    /// refused. Not stored.
     #[serde(skip)]
     pub timed_out: bool,
     pub error: String,
@@ -431,7 +434,8 @@ pub struct EtcdFact {
     /// Hash of its key-value data; empty unless the CORRUPT alarm is raised.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub data_hash: String,
-    /// Whether a compaction would discard earlier revisions; false unless the NOSPACE alarm is raised.
+    /// Whether a compaction would discard earlier revisions; false unless the NOSPACE alarm is
+    /// raised.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_history: bool,
     /// Alarms: member id and kind.
@@ -441,10 +445,12 @@ pub struct EtcdFact {
     /// Why etcd's RBAC denies membership changes to the helper's user; empty if it allows them.
     #[serde(default)]
     pub denied: String,
-    /// The common name of the certificate that the helper presented. Only observed if access is denied.
+    /// The common name of the certificate that the helper presented. Only observed if access is
+    /// denied.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub presented_name: String,
-    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`, or of etcd 3.4.
+    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`,
+    /// or of etcd 3.4.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_authentication_off: bool,
     /// Whether etcd confirmed that authentication is enabled.
@@ -469,7 +475,8 @@ impl EtcdFact {
         })
     }
 
-    /// Whether etcd's authentication denies even the status request. Such a member may still be healthy.
+    /// Whether etcd's authentication denies even the status request. Such a member may still be
+    /// healthy.
     pub(crate) fn hides_status(&self) -> bool {
         !self.reachable && !self.denied.is_empty()
     }

@@ -19,7 +19,8 @@ impl HostFacts {
         Some(manifest.node)
     }
 
-    /// Whether two hosts with the same machine ID are separate machines, judging by their addresses.
+    /// Whether two hosts with the same machine ID are separate machines, judging by their
+    /// addresses.
     pub(crate) fn is_separate_from(&self, other: &Self) -> bool {
         !self.addresses.is_empty()
             && !other.addresses.is_empty()

@@ -23,7 +23,8 @@ pub struct Observed {
     /// The last known machine IDs of nodes that were not found on their hosts this time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     machines: BTreeMap<NodeKey, String>,
-    /// The serial numbers that earlier observations found revoked, for hosts that replace all others.
+    /// The serial numbers that earlier observations found revoked, for hosts that replace all
+    /// others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<u64>,
 }
@@ -31,15 +32,12 @@ pub struct Observed {
 impl Observed {
     /// A fresh observation.
     pub fn of(hosts: BTreeMap<NodeKey, Fact<HostFacts>>) -> Self {
-        Self {
-            hosts,
-            machines: BTreeMap::new(),
-            revoked: BTreeSet::new(),
-        }
+        Self { hosts, machines: BTreeMap::new(), revoked: BTreeSet::new() }
     }
 
-    /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during an outage or a change of
-    /// addresses does not forget which machine a member is on. Revocations are kept as well.
+    /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during
+    /// an outage or a change of addresses does not forget which machine a member is on. Revocations
+    /// are kept as well.
     #[must_use]
     pub fn remembering(mut self, before: &Self) -> Self {
         let missing = self.hosts.keys().filter(|key| {
@@ -57,10 +55,7 @@ impl Observed {
 
     /// The ID of the machine on which a node was last found, even if its host is now another one.
     pub(crate) fn own_machine(&self, key: &NodeKey) -> Option<&str> {
-        self.machines
-            .get(key)
-            .map(String::as_str)
-            .or_else(|| self.machine(key))
+        self.machines.get(key).map(String::as_str).or_else(|| self.machine(key))
     }
 
     /// Replaces all that is known about the machine of a node, except for its revocations.
@@ -94,9 +89,7 @@ impl Observed {
     /// The current or last known machine ID of a node's host.
     pub fn machine(&self, key: &NodeKey) -> Option<&str> {
         let observed = self.host(key).map(|host| host.machine_id.as_str());
-        observed
-            .filter(|id| !id.is_empty())
-            .or_else(|| self.machines.get(key).map(String::as_str))
+        observed.filter(|id| !id.is_empty()).or_else(|| self.machines.get(key).map(String::as_str))
     }
 
     /// The facts of a node, if it was observed.
@@ -120,7 +113,8 @@ impl Observed {
         private_state::store(self)
     }
 
-    /// The planned private state: `private`, which holds these facts, with the consent of this plan and of no earlier one.
+    /// The planned private state: `private`, which holds these facts, with the consent of this plan
+    /// and of no earlier one.
     pub fn store_planned(&self, private: &[u8], consent: &Consent) -> Vec<u8> {
         if Self::load_consent(private) == *consent {
             private.to_vec()

@@ -100,11 +100,8 @@ impl Options {
         problems: &mut Problems,
     ) {
         let Some(literal) = option.value.literal(text) else {
-            let detail = format!(
-                "{name} = \"{text}\" is not {}. {}",
-                option.value.describe(),
-                option.about
-            );
+            let detail =
+                format!("{name} = \"{text}\" is not {}. {}", option.value.describe(), option.about);
             problems.error(place, "Invalid value", detail);
             return;
         };
@@ -130,9 +127,8 @@ impl Options {
         let heartbeat = self.number("heartbeat-interval");
         let election = self.number("election-timeout");
         if election < 5 * heartbeat {
-            let mut candidates = ["election-timeout", "heartbeat-interval"]
-                .map(attribute_of)
-                .into_iter();
+            let mut candidates =
+                ["election-timeout", "heartbeat-interval"].map(attribute_of).into_iter();
             let place = candidates.find(|attribute| given.get(*attribute).is_some());
             problems.error(
                 place.map_or(Path::NONE, Path::from),
@@ -170,10 +166,7 @@ impl Options {
         let option = find(name).expect("an option of the table");
         let literal = literal.into();
         // Words are quoted, but their defaults are not.
-        if [literal.as_str(), literal.trim_matches('"')]
-            .map(Some)
-            .contains(&option.default)
-        {
+        if [literal.as_str(), literal.trim_matches('"')].map(Some).contains(&option.default) {
             self.0.remove(option.name);
         } else {
             self.0.insert(option.name, literal);
@@ -182,9 +175,7 @@ impl Options {
 
     /// The options that differ from the defaults.
     pub(super) fn chosen(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.0
-            .iter()
-            .map(|(name, literal)| (*name, literal.as_str()))
+        self.0.iter().map(|(name, literal)| (*name, literal.as_str()))
     }
 
     /// An option's literal in the configuration file; empty if etcd's own default applies.

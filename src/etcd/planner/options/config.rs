@@ -21,7 +21,8 @@ pub struct OptionsConfig {
     pub extra_options: Map<String>,
 }
 
-/// The attributes of the table that are not null, by name. Numbers are stored as text, like those in `extra_options`.
+/// The attributes of the table that are not null, by name. Numbers are stored as text, like those
+/// in `extra_options`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OptionAttributes(BTreeMap<&'static str, Attr<String>>);
 
@@ -45,11 +46,7 @@ impl Model for OptionAttributes {
     fn block() -> Block {
         let mut block = Block::default();
         for (name, option) in attributes() {
-            let ty = if option.is_number() {
-                Type::Number
-            } else {
-                Type::String
-            };
+            let ty = if option.is_number() { Type::Number } else { Type::String };
             let attribute = Attribute::optional(name.as_str(), ty, &option.description());
             block.attributes.push(attribute);
         }
@@ -86,10 +83,7 @@ impl Model for OptionAttributes {
     fn unknown_inputs(&self) -> Vec<AttributeName> {
         let is_unknown =
             |name: &AttributeName| self.0.get(name.as_str()).is_some_and(Attr::is_unknown);
-        attributes()
-            .map(|(name, _)| name)
-            .filter(is_unknown)
-            .collect()
+        attributes().map(|(name, _)| name).filter(is_unknown).collect()
     }
 
     fn mark_computed_unknown(&mut self) {}

@@ -13,8 +13,9 @@ pub(crate) const GATEWAY: &str = "enable-grpc-gateway";
 
 type Texts = BTreeMap<String, String>;
 
-/// One spelling for each value, which `extra_options` accepts. A duration is an integer of nanoseconds in a configuration
-/// file, and a flag takes a boolean in any form of Go's `strconv.ParseBool`.
+/// One spelling for each value, which `extra_options` accepts. A duration is an integer of
+/// nanoseconds in a configuration file, and a flag takes a boolean in any form of Go's
+/// `strconv.ParseBool`.
 pub(crate) fn canonical(name: &str, value: &str) -> String {
     let spelled = match find(name).map(|option| option.value) {
         Some(Value::Bool) => match value.to_lowercase().as_str() {
@@ -26,16 +27,13 @@ pub(crate) fn canonical(name: &str, value: &str) -> String {
             let nanoseconds = value.parse::<u64>().ok();
             let whole = nanoseconds.filter(|nanoseconds| nanoseconds % 1_000_000 == 0);
             let milliseconds = whole.map(|nanoseconds| nanoseconds / 1_000_000);
-            milliseconds
-                .or_else(|| duration::milliseconds(value))
-                .map(|milliseconds| {
-                    let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
-                    let mut units = units.into_iter();
-                    let (size, unit) = units
-                        .find(|(size, _)| milliseconds % size == 0)
-                        .unwrap_or((1, "ms"));
-                    format!("{}{unit}", milliseconds / size)
-                })
+            milliseconds.or_else(|| duration::milliseconds(value)).map(|milliseconds| {
+                let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
+                let mut units = units.into_iter();
+                let (size, unit) =
+                    units.find(|(size, _)| milliseconds % size == 0).unwrap_or((1, "ms"));
+                format!("{}{unit}", milliseconds / size)
+            })
         }
         _ => None,
     };
@@ -50,16 +48,11 @@ pub(crate) fn with_defaults(mut options: Texts, version: &Version) -> Texts {
     for (name, default) in [
         ("heartbeat-interval", "100"),
         ("election-timeout", "1000"),
-        (
-            "snapshot-count",
-            if version.minor < 6 { "100000" } else { "10000" },
-        ),
+        ("snapshot-count", if version.minor < 6 { "100000" } else { "10000" }),
         ("auto-compaction-retention", "0"),
         (GATEWAY, "true"),
     ] {
-        options
-            .entry(name.to_owned())
-            .or_insert_with(|| default.to_owned());
+        options.entry(name.to_owned()).or_insert_with(|| default.to_owned());
     }
     options
 }
@@ -68,15 +61,8 @@ pub(crate) fn with_defaults(mut options: Texts, version: &Version) -> Texts {
 pub(crate) fn is_switched_off(name: &str, value: &str) -> bool {
     let is_off = value.eq_ignore_ascii_case("false") || value == "off";
     is_off
-        && [
-            "debug",
-            "proxy",
-            "enable-v2",
-            "enable-pprof",
-            "auto-tls",
-            "peer-auto-tls",
-        ]
-        .contains(&name)
+        && ["debug", "proxy", "enable-v2", "enable-pprof", "auto-tls", "peer-auto-tls"]
+            .contains(&name)
 }
 
 /// The attributes and `extra_options` that preserve these options, as far as a configuration can.
@@ -99,10 +85,6 @@ pub(crate) fn configured(options: Texts, version: &Version) -> OptionsConfig {
     });
     OptionsConfig {
         attributes: given,
-        extra_options: if options.is_empty() {
-            Attr::Null
-        } else {
-            options.into_iter().collect()
-        },
+        extra_options: if options.is_empty() { Attr::Null } else { options.into_iter().collect() },
     }
 }

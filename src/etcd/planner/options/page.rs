@@ -43,9 +43,8 @@ A cluster with `take_over` keeps its gateway unless you disable `enable-grpc-gat
 /// The Markdown page that lists all options.
 pub fn page() -> String {
     let mut text = HEAD.to_owned();
-    let (managed, configurable): (Vec<&EtcdOption>, Vec<&EtcdOption>) = OPTIONS
-        .iter()
-        .partition(|option| option.source == Source::Provider);
+    let (managed, configurable): (Vec<&EtcdOption>, Vec<&EtcdOption>) =
+        OPTIONS.iter().partition(|option| option.source == Source::Provider);
     for option in configurable {
         let default = option.default.map_or_else(
             || "etcd's".to_owned(),

@@ -31,9 +31,7 @@ impl<'a> Token<'a> {
                 return None;
             }
         }
-        SIGN_METHODS
-            .contains(given.get("sign-method")?)
-            .then_some(Self(given))
+        SIGN_METHODS.contains(given.get("sign-method")?).then_some(Self(given))
     }
 
     /// The paths of its key files.

@@ -18,15 +18,16 @@ impl Options {
                     OptionsConfig::EXTRA_OPTIONS.key(name),
                     "Option requires a later etcd version",
                     format!(
-                        "etcd {version} ignores {name} in its configuration file. Set version to {first} or later, or \
-                         remove the option."
+                        "etcd {version} ignores {name} in its configuration file. Set version to \
+                         {first} or later, or remove the option."
                     ),
                 );
             }
         }
     }
 
-    /// Refuses TLS versions and cipher suites with which members cannot start or clients cannot connect.
+    /// Refuses TLS versions and cipher suites with which members cannot start or clients cannot
+    /// connect.
     fn check_tls(&self, refuse: &mut impl FnMut(&str, &str, String)) {
         let suites = self.get("cipher-suites");
         let needs_tls_1_3 = self.get("tls-min-version").contains("TLS1.3");
@@ -55,21 +56,13 @@ impl Options {
                     "HTTP/2 requires a TLS 1.2 suite with AES-128-GCM, and etcd does not start \
                      without one. Add {NEEDED_SUITE}."
                 );
-                refuse(
-                    "cipher-suites",
-                    "Members cannot start with these cipher suites",
-                    detail,
-                );
+                refuse("cipher-suites", "Members cannot start with these cipher suites", detail);
             } else if is_old && !suites.split(',').any(is_usable) {
                 let detail = format!(
                     "The members have ECDSA keys, these suites use RSA or CBC, and \
                      tls-max-version excludes TLS 1.3. Add {NEEDED_SUITE}."
                 );
-                refuse(
-                    "cipher-suites",
-                    "Clients cannot connect with these cipher suites",
-                    detail,
-                );
+                refuse("cipher-suites", "Clients cannot connect with these cipher suites", detail);
             }
         }
     }
@@ -105,11 +98,7 @@ impl Options {
         let token = self.token();
         if let Some(why) = Token::parse(&token).and_then(|token| token.startup_error()) {
             let detail = format!("{why}.");
-            refuse(
-                "auth-token",
-                "Members cannot start with this auth-token",
-                detail,
-            );
+            refuse("auth-token", "Members cannot start with this auth-token", detail);
         }
         if self.get("LeaseCheckpointPersist") == "true" && self.get("LeaseCheckpoint") != "true" {
             refuse(

@@ -69,11 +69,9 @@ impl Value {
             Self::Text => "a single-line string".to_owned(),
             Self::Word(words) => format!("one of {}", words.join(", ")),
             Self::Mode => format!("one of {}", MODES.join(", ")),
-            Self::Retention => {
-                "a number of hours or a duration such as \"30m\", or a number of revisions in \
-                 mode \"revision\""
-                    .to_owned()
-            }
+            Self::Retention => "a number of hours or a duration such as \"30m\", or a number of \
+                                revisions in mode \"revision\""
+                .to_owned(),
             Self::Token => format!(
                 "\"simple\", or \"jwt\" with parameters such as \
                  \"jwt,sign-method=RS256,pub-key=PATH,priv-key=PATH\" (sign-method is one of {})",
@@ -137,14 +135,11 @@ impl Value {
 
 /// Whether `types.NewURLs` accepts it, which requires a port and no path.
 fn is_origin(text: &str) -> bool {
-    let rest = ["http://", "https://"]
-        .iter()
-        .find_map(|scheme| text.strip_prefix(scheme));
-    rest.and_then(|rest| rest.rsplit_once(':'))
-        .is_some_and(|(name, port)| {
-            let plain = |letter: char| letter.is_ascii_alphanumeric() || "-._[]:".contains(letter);
-            !name.is_empty() && name.chars().all(plain) && port.parse::<u16>().is_ok()
-        })
+    let rest = ["http://", "https://"].iter().find_map(|scheme| text.strip_prefix(scheme));
+    rest.and_then(|rest| rest.rsplit_once(':')).is_some_and(|(name, port)| {
+        let plain = |letter: char| letter.is_ascii_alphanumeric() || "-._[]:".contains(letter);
+        !name.is_empty() && name.chars().all(plain) && port.parse::<u16>().is_ok()
+    })
 }
 
 /// Quotes a string so that YAML cannot interpret it as another type.

@@ -36,7 +36,8 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Refuses the names that this CA may not certify. step-ca would not sign them, and clients of this CA would reject them.
+    /// Refuses the names that this CA may not certify. step-ca would not sign them, and clients of
+    /// this CA would reject them.
     pub fn check_names(
         &self,
         attribute: impl Into<Path>,
@@ -49,8 +50,20 @@ impl Certificate {
             .filter(|name| !self.name_constraints.allows(name))
             .collect();
         if !refused.is_empty() {
-            problems.error(attribute, format!("The name constraints of {} do not permit all names", self.subject), format!("Certificates would contain {}. Nothing was changed.", Vec::from_iter(refused).join(", "))).hint("Have the constraints permit these names. In a new \
-                     CA or cluster, certificate_domain moves the generated names below your domain, and omits the loopback names.");
+            problems
+                .error(
+                    attribute,
+                    format!("The name constraints of {} do not permit all names", self.subject),
+                    format!(
+                        "Certificates would contain {}. Nothing was changed.",
+                        Vec::from_iter(refused).join(", ")
+                    ),
+                )
+                .hint(
+                    "Have the constraints permit these names. In a new CA or cluster, \
+                     certificate_domain moves the generated names below your domain, and omits \
+                     the loopback names.",
+                );
         }
     }
 }

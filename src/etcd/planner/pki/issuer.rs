@@ -104,14 +104,8 @@ mod tests {
             port: 9000,
         };
         let mut host = HostFacts::default();
-        assert!(
-            !issuer.has_moved(&host),
-            "a missing file is reported elsewhere"
-        );
-        let fact = FileFact {
-            content: Some(issuer.file("root", "f00d")),
-            ..FileFact::default()
-        };
+        assert!(!issuer.has_moved(&host), "a missing file is reported elsewhere");
+        let fact = FileFact { content: Some(issuer.file("root", "f00d")), ..FileFact::default() };
         host.files.insert(issuer.file_path(), fact);
         assert!(!issuer.has_moved(&host));
         let mut more = issuer.clone();

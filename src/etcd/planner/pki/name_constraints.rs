@@ -9,7 +9,8 @@ use crate::config::address;
 /// The attribute that clusters and CAs share.
 const DOMAIN: AttributeName = AttributeName::new("certificate_domain");
 
-/// A set of names. Email addresses and URIs are left out, because no certificate of this provider has one.
+/// A set of names. Email addresses and URIs are left out, because no certificate of this provider
+/// has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subtree {
     /// A domain and its subdomains; with a leading dot, only the subdomains.
@@ -61,10 +62,7 @@ impl NameConstraints {
     /// A type of name that `permitted` does not list is unrestricted.
     pub(crate) fn allows(&self, name: &str) -> bool {
         let matches = |subtrees: &[Subtree]| {
-            subtrees
-                .iter()
-                .filter_map(|subtree| subtree.contains(name))
-                .max()
+            subtrees.iter().filter_map(|subtree| subtree.contains(name)).max()
         };
         matches(&self.permitted) != Some(false) && matches(&self.excluded) != Some(true)
     }
@@ -82,7 +80,8 @@ pub(crate) fn check_domain(domain: Option<&str>, problems: &mut Problems) {
     };
     if let Some(domain) = domain.filter(|domain| !is_valid(domain)) {
         let detail = format!(
-            "Use a lowercase DNS name of at most 150 characters, such as corp.example, instead of {domain:?}."
+            "Use a lowercase DNS name of at most 150 characters, such as corp.example, instead of \
+             {domain:?}."
         );
         problems.error(DOMAIN, "Invalid certificate_domain", detail);
     }
@@ -100,24 +99,11 @@ mod tests {
             excluded: vec![dns(".hr.corp.example")],
         };
         assert!(constraints.allows("::1"));
-        constraints
-            .permitted
-            .push(Subtree::Ip(vec![10, 0, 0, 0, 255, 0, 0, 0]));
-        for name in [
-            "corp.example",
-            "a.b.CORP.example",
-            "hr.corp.example",
-            "10.1.2.3",
-        ] {
+        constraints.permitted.push(Subtree::Ip(vec![10, 0, 0, 0, 255, 0, 0, 0]));
+        for name in ["corp.example", "a.b.CORP.example", "hr.corp.example", "10.1.2.3"] {
             assert!(constraints.allows(name), "{name}");
         }
-        for name in [
-            "mycorp.example",
-            "localhost",
-            "a.hr.corp.example",
-            "127.0.0.1",
-            "::1",
-        ] {
+        for name in ["mycorp.example", "localhost", "a.hr.corp.example", "127.0.0.1", "::1"] {
             assert!(!constraints.allows(name), "{name}");
         }
     }

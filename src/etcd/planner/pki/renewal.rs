@@ -27,25 +27,13 @@ pub(crate) struct Renewal<'a> {
 /// or systemd's own socket it could start anything.
 pub(crate) fn sandbox(capabilities: &str, writable: &str) -> String {
     format!(
-        "NoNewPrivileges=yes\n\
-         CapabilityBoundingSet={capabilities}\n\
-         ProtectSystem=strict\n\
-         ReadWritePaths={writable}\n\
-         RuntimeDirectory=etcd-node\n\
-         RuntimeDirectoryMode=0700\n\
-         RuntimeDirectoryPreserve=yes\n\
-         ProtectHome=yes\n\
-         PrivateTmp=yes\n\
-         PrivateDevices=yes\n\
-         ProtectKernelTunables=yes\n\
-         ProtectKernelModules=yes\n\
-         ProtectControlGroups=yes\n\
-         RestrictAddressFamilies=AF_INET AF_INET6\n\
-         RestrictNamespaces=yes\n\
-         RestrictRealtime=yes\n\
-         SystemCallArchitectures=native\n\
-         LockPersonality=yes\n\
-         MemoryDenyWriteExecute=yes\n"
+        "NoNewPrivileges=yes\nCapabilityBoundingSet={capabilities}\nProtectSystem=strict\n\
+         ReadWritePaths={writable}\nRuntimeDirectory=etcd-node\nRuntimeDirectoryMode=0700\n\
+         RuntimeDirectoryPreserve=yes\nProtectHome=yes\nPrivateTmp=yes\nPrivateDevices=yes\n\
+         ProtectKernelTunables=yes\nProtectKernelModules=yes\nProtectControlGroups=yes\n\
+         RestrictAddressFamilies=AF_INET \
+         AF_INET6\nRestrictNamespaces=yes\nRestrictRealtime=yes\nSystemCallArchitectures=native\n\
+         LockPersonality=yes\nMemoryDenyWriteExecute=yes\n"
     )
 }
 
@@ -61,28 +49,14 @@ impl Renewal<'_> {
     /// Renewal runs as root in order to read the key of the service's user and to give that user
     /// the new certificate.
     fn service(&self) -> String {
-        let Self {
-            what,
-            certificate,
-            key,
-            issuer,
-            ..
-        } = self;
-        let directory = certificate
-            .rsplit_once('/')
-            .map_or("/", |(directory, _)| directory);
+        let Self { what, certificate, key, issuer, .. } = self;
+        let directory = certificate.rsplit_once('/').map_or("/", |(directory, _)| directory);
         format!(
-            "# Written by terraform-provider-etcd.\n\
-             [Unit]\n\
-             Description=Renew the {what} when two thirds of its life are over\n\
-             After=network-online.target\n\
-             Wants=network-online.target\n\
-             \n\
-             [Service]\n\
-             Type=oneshot\n\
-             ExecStart={TIMER_HELPER} renew --certificate {certificate} --key {key} --issuer {issuer}\n\
-             TimeoutStartSec=10min\n\
-             {}",
+            "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Renew the {what} when two \
+             thirds of its life are \
+             over\nAfter=network-online.target\nWants=network-online.target\n\n[Service]\n\
+             Type=oneshot\nExecStart={TIMER_HELPER} renew --certificate {certificate} --key {key} \
+             --issuer {issuer}\nTimeoutStartSec=10min\n{}",
             sandbox(
                 "CAP_CHOWN CAP_DAC_READ_SEARCH CAP_FOWNER",
                 &format!("{directory} -/var/lib/etcd-node")
@@ -98,16 +72,8 @@ impl Renewal<'_> {
             "RandomizedDelaySec=5min\n"
         };
         format!(
-            "# Written by terraform-provider-etcd.\n\
-             [Unit]\n\
-             Description=Check the {what}\n\
-             \n\
-             [Timer]\n\
-             OnCalendar=*:0/{minutes}\n\
-             {spread}\
-             Persistent=true\n\
-             \n\
-             [Install]\n\
+            "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Check the \
+             {what}\n\n[Timer]\nOnCalendar=*:0/{minutes}\n{spread}Persistent=true\n\n[Install]\n\
              WantedBy=timers.target\n",
             what = self.what,
         )

@@ -17,8 +17,9 @@ pub const ATTRIBUTE: AttributeName = AttributeName::new("revoke_on_destroy");
 /// The description of [`ATTRIBUTE`], with a `note` before the default.
 pub(crate) fn describe(note: &str) -> String {
     format!(
-        "Whether destroying this resource [revokes](../guides/certificates.md#revoke-client-certificates) every certificate \
-         that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
+        "Whether destroying this resource \
+         [revokes](../guides/certificates.md#revoke-client-certificates) every certificate that \
+         it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
     )
 }
 
@@ -64,10 +65,21 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     let mut problems = Problems::default();
     if !absent.is_empty() {
-        problems.warning(ATTRIBUTE, format!("The revocation found no member of cluster {cluster} on some hosts"), format!("Serial number {serial:016x} was not revoked on {}. If the members have moved to \
-                 other hosts, they may still accept the certificate.", absent.join(", "))).hint(format!("Unless the cluster was \
-                 destroyed, add the line {serial:016x} to {} on a current member's host, and apply \
-                 the cluster.", list_path(cluster)));
+        problems
+            .warning(
+                ATTRIBUTE,
+                format!("The revocation found no member of cluster {cluster} on some hosts"),
+                format!(
+                    "Serial number {serial:016x} was not revoked on {}. If the members have moved \
+                     to other hosts, they may still accept the certificate.",
+                    absent.join(", ")
+                ),
+            )
+            .hint(format!(
+                "Unless the cluster was destroyed, add the line {serial:016x} to {} on a current \
+                 member's host, and apply the cluster.",
+                list_path(cluster)
+            ));
     }
     if !ignored.is_empty() {
         problems
@@ -75,23 +87,29 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
                 ATTRIBUTE,
                 format!("Cluster {cluster} does not check for revoked certificates"),
                 format!(
-                    "The members on {} still accept the certificate, which stays in the \
-                 state.",
+                    "The members on {} still accept the certificate, which stays in the state.",
                     ignored.join(", ")
                 ),
             )
             .hint(format!(
-                "Apply certificate_revocation = true to the cluster, and destroy \
-                 the certificate again. {instead}"
+                "Apply certificate_revocation = true to the cluster, and destroy the certificate \
+                 again. {instead}"
             ));
     } else if absent.len() == deliveries.len() {
         // The cluster may have been destroyed, which must not block this destroy.
     } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
         let no_member = absent.iter().map(|host| format!("{host}: no member"));
         let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
-        problems.error(ATTRIBUTE, format!("The revocation did not reach a majority of cluster {cluster}"), format!("{}. The certificate stays in the state.", missed.join("; "))).hint(format!("Destroy it again when those \
-                 hosts are reachable. If the members have changed, first apply the certificate with \
-                 the cluster's current `cluster` value. {instead}"));
+        problems
+            .error(
+                ATTRIBUTE,
+                format!("The revocation did not reach a majority of cluster {cluster}"),
+                format!("{}. The certificate stays in the state.", missed.join("; ")),
+            )
+            .hint(format!(
+                "Destroy it again when those hosts are reachable. If the members have changed, \
+                 first apply the certificate with the cluster's current `cluster` value. {instead}"
+            ));
     } else if !failed.is_empty() {
         problems.warning(
             ATTRIBUTE,

@@ -31,10 +31,7 @@ impl Roots {
     /// a hash: new roots then change an option and cause an ordinary rolling restart.
     pub fn path(&self, cluster: &Name) -> Option<String> {
         let hash = sha256(self.bundle()?.as_bytes());
-        Some(format!(
-            "/etc/etcd/ssl/etcd-{cluster}-{}{FILE_END}",
-            &hash[..16]
-        ))
+        Some(format!("/etc/etcd/ssl/etcd-{cluster}-{}{FILE_END}", &hash[..16]))
     }
 
     /// Rejects a list that lacks the issuer's root.
@@ -43,10 +40,7 @@ impl Roots {
         if self.is_set() && root.is_some_and(|root| !self.0.contains_key(root)) {
             problems.error(
                 ATTRIBUTE,
-                format!(
-                    "trusted_roots does not include the root of CA {}",
-                    issuer.name
-                ),
+                format!("trusted_roots does not include the root of CA {}", issuer.name),
                 "That CA issues the members' certificates, so they would be rejected. Add its \
                  root_certificate to trusted_roots.",
             );

@@ -74,11 +74,7 @@ pub struct Release {
 impl Release {
     /// Name of the archive, as upstream publishes it.
     pub fn file_name(&self) -> String {
-        let Self {
-            project,
-            version,
-            architecture,
-        } = self;
+        let Self { project, version, architecture } = self;
         match project {
             Project::Etcd => format!("etcd-v{version}-linux-{architecture}.tar.gz"),
             Project::StepCa => format!("step-ca_linux_{version}_{architecture}.tar.gz"),
@@ -88,22 +84,12 @@ impl Release {
 
     /// Path of the archive in a mirror: `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`.
     pub fn mirror_path(&self) -> String {
-        format!(
-            "{}/v{}/{}",
-            self.project.folder(),
-            self.version,
-            self.file_name()
-        )
+        format!("{}/v{}/{}", self.project.folder(), self.version, self.file_name())
     }
 
     /// Path of the checksum file in a mirror.
     pub fn mirror_checksum_path(&self) -> String {
-        format!(
-            "{}/v{}/{}",
-            self.project.folder(),
-            self.version,
-            self.checksum_file_name()
-        )
+        format!("{}/v{}/{}", self.project.folder(), self.version, self.checksum_file_name())
     }
 
     /// The upstream URL of the release, without a trailing slash.
@@ -113,10 +99,7 @@ impl Release {
             Project::StepCa => "smallstep/certificates",
             Project::Step => "smallstep/cli",
         };
-        format!(
-            "https://github.com/{repository}/releases/download/v{}",
-            self.version
-        )
+        format!("https://github.com/{repository}/releases/download/v{}", self.version)
     }
 
     /// Name of the release's checksum file.
@@ -129,11 +112,7 @@ impl Release {
 
     /// The binaries in the archive: each one's path in the archive, and its name on a host.
     pub fn binaries(&self) -> Vec<(String, &'static str)> {
-        let Self {
-            project,
-            version,
-            architecture,
-        } = self;
+        let Self { project, version, architecture } = self;
         match project {
             Project::Etcd => ["etcd", "etcdctl", "etcdutl"]
                 .map(|name| (format!("etcd-v{version}-linux-{architecture}/{name}"), name))

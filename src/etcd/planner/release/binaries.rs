@@ -11,10 +11,12 @@ use crate::{
     },
 };
 
-/// A directory that exists on every host and that this version observes. Facts from older versions lack it.
+/// A directory that exists on every host and that this version observes. Facts from older versions
+/// lack it.
 const OBSERVED_DIRECTORY: &str = "/opt";
 
-/// Whether `owner` is missing from the recorded users of an installed binary. Removing the last of those would delete it.
+/// Whether `owner` is missing from the recorded users of an installed binary. Removing the last of
+/// those would delete it.
 pub(crate) fn is_unclaimed(path: &str, host: &HostFacts, owner: &str) -> bool {
     host.files.get(path).is_some_and(|file| file.owner != owner)
 }
@@ -30,8 +32,8 @@ pub(crate) fn binary_fault(path: &str, host: &HostFacts) -> Option<String> {
     exposed(path, file, PUBLIC, "root", "root")
 }
 
-/// Reports binaries that were extracted from an archive with a checksum other than the expected one: the mirror
-/// served a different archive, or the pin has changed.
+/// Reports binaries that were extracted from an archive with a checksum other than the expected
+/// one: the mirror served a different archive, or the pin has changed.
 pub(crate) fn other_archive(
     project: Project,
     version: &Version,

@@ -22,15 +22,16 @@ pub struct ExpectedChecksum {
 /// The checksums that are known without querying the download source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archives {
-    /// The user's checksum file. It is unknown until the provider is configured, and no archive can be verified until
-    /// then.
+    /// The user's checksum file. It is unknown until the provider is configured, and no archive can
+    /// be verified until then.
     own: Option<Arc<str>>,
     /// The checksums of etcd archives that one cluster pins or was installed from, by architecture.
     cluster: BTreeMap<String, String>,
 }
 
 impl Archives {
-    /// Uses the user's checksum file, which overrides the built-in table. The text is empty if there is no such file.
+    /// Uses the user's checksum file, which overrides the built-in table. The text is empty if
+    /// there is no such file.
     ///
     /// # Errors
     /// The first line that is not a checksum. Ignoring it would silently disable a pin.
@@ -40,10 +41,7 @@ impl Archives {
             |line: &&str| !line.is_empty() && !line.starts_with('#') && entry(line).is_none();
         match lines.find(is_bad) {
             Some(line) => Err(line.to_owned()),
-            None => Ok(Self {
-                own: Some(checksums.into()),
-                cluster: BTreeMap::new(),
-            }),
+            None => Ok(Self { own: Some(checksums.into()), cluster: BTreeMap::new() }),
         }
     }
 
@@ -60,10 +58,7 @@ impl Archives {
             let architecture = release.architecture.to_string();
             let sha256 = self.cluster.get(&architecture);
             let sha256 = sha256.filter(|_| release.project == Project::Etcd)?;
-            Some(ExpectedChecksum {
-                sha256: sha256.to_ascii_lowercase(),
-                origin: "release_sha256",
-            })
+            Some(ExpectedChecksum { sha256: sha256.to_ascii_lowercase(), origin: "release_sha256" })
         })
     }
 
@@ -96,18 +91,13 @@ fn entry(line: &str) -> Option<(&str, &str)> {
     let line = line.trim().trim_start_matches('\\');
     let (sha256, path) = tagged(line).or_else(|| line.split_once(char::is_whitespace))?;
     let name = path.trim_start().trim_start_matches('*');
-    let name = name
-        .rsplit(['/', '\\'])
-        .next()
-        .filter(|name| !name.is_empty())?;
+    let name = name.rsplit(['/', '\\']).next().filter(|name| !name.is_empty())?;
     is_sha256(sha256).then_some((sha256, name))
 }
 
 /// Hash and path of `SHA256 (path) = hash`, as the BSDs and `openssl dgst` also write it.
 fn tagged(line: &str) -> Option<(&str, &str)> {
-    let rest = line
-        .strip_prefix("SHA256")
-        .or_else(|| line.strip_prefix("SHA2-256"))?;
+    let rest = line.strip_prefix("SHA256").or_else(|| line.strip_prefix("SHA2-256"))?;
     let (path, rest) = rest.trim_start().strip_prefix('(')?.rsplit_once(')')?;
     Some((rest.trim_start().strip_prefix('=')?.trim_start(), path))
 }
@@ -122,43 +112,26 @@ mod tests {
     const NEWEST: &str = "ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1";
 
     fn release(project: Project, version: &Version, architecture: Architecture) -> Release {
-        Release {
-            project,
-            version: version.clone(),
-            architecture,
-        }
+        Release { project, version: version.clone(), architecture }
     }
 
     #[test]
     fn the_default_releases_have_known_checksums() {
         let archives = Archives::trusting("").expect("nothing is wrong");
-        let etcd = release(
-            Project::Etcd,
-            &version::default_version(),
-            Architecture::Amd64,
-        );
+        let etcd = release(Project::Etcd, &version::default_version(), Architecture::Amd64);
         let desired = archives.expected(&etcd).expect("a hash");
         assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
             let newest = Version::new(3, line.minor, line.newest);
             let newest = release(Project::Etcd, &newest, Architecture::Amd64);
-            assert!(
-                archives.expected(&newest).is_some(),
-                "{}",
-                newest.file_name()
-            );
+            assert!(archives.expected(&newest).is_some(), "{}", newest.file_name());
         }
         for architecture in [Architecture::Amd64, Architecture::Arm64] {
-            for (project, version) in [
-                (Project::StepCa, version::STEP_CA),
-                (Project::Step, version::STEP),
-            ] {
+            for (project, version) in
+                [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
+            {
                 let release = release(project, &version, architecture);
-                assert!(
-                    archives.expected(&release).is_some(),
-                    "{}",
-                    release.file_name()
-                );
+                assert!(archives.expected(&release).is_some(), "{}", release.file_name());
             }
         }
     }
@@ -183,11 +156,7 @@ mod tests {
     fn the_users_file_has_the_highest_precedence_and_the_cluster_the_lowest() {
         let own = "0123456789ABCDEF".repeat(4);
         let other = "1".repeat(64);
-        let etcd = release(
-            Project::Etcd,
-            &version::default_version(),
-            Architecture::Amd64,
-        );
+        let etcd = release(Project::Etcd, &version::default_version(), Architecture::Amd64);
         let cluster = BTreeMap::from([("amd64".to_owned(), other.clone())]);
         let file = format!("# mine\n\n{own} *archives/{}\n", etcd.file_name());
         let checksum = |archives: Archives| {
@@ -195,27 +164,18 @@ mod tests {
             desired.map(|desired| (desired.sha256, desired.origin))
         };
         let trusting = |file: &str| Archives::trusting(file).expect("checksums");
-        assert_eq!(
-            checksum(trusting(&file)),
-            Some((own.to_lowercase(), "download.sha256sums"))
-        );
+        assert_eq!(checksum(trusting(&file)), Some((own.to_lowercase(), "download.sha256sums")));
         assert_eq!(
             checksum(trusting("")),
             Some((NEWEST.to_owned(), "the provider's checksum table"))
         );
-        assert_eq!(
-            checksum(Archives::default()),
-            Some((other, "release_sha256"))
-        );
+        assert_eq!(checksum(Archives::default()), Some((other, "release_sha256")));
     }
 
     #[test]
     fn rejects_a_line_without_a_checksum() {
         for bad in ["etcd.tar.gz", "0123  etcd.tar.gz", &"0".repeat(64)] {
-            assert_eq!(
-                Archives::trusting(&format!("\n{bad}\n")),
-                Err(bad.to_owned())
-            );
+            assert_eq!(Archives::trusting(&format!("\n{bad}\n")), Err(bad.to_owned()));
         }
     }
 
@@ -227,15 +187,8 @@ mod tests {
             format!("\\{NEWEST} *dist\\\\etcd.tar.gz"),
             format!("{NEWEST}  .\\etcd.tar.gz"),
         ] {
-            assert_eq!(
-                listed(&line, "etcd.tar.gz").as_deref(),
-                Some(NEWEST),
-                "{line}"
-            );
+            assert_eq!(listed(&line, "etcd.tar.gz").as_deref(), Some(NEWEST), "{line}");
         }
-        assert_eq!(
-            listed(&format!("SM3 (etcd.tar.gz) = {NEWEST}"), "etcd.tar.gz"),
-            None
-        );
+        assert_eq!(listed(&format!("SM3 (etcd.tar.gz) = {NEWEST}"), "etcd.tar.gz"), None);
     }
 }

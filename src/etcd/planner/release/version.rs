@@ -75,9 +75,7 @@ pub fn latest_version() -> Version {
 
 /// The line of a version, or `None` if it is unsupported.
 pub fn line(version: &Version) -> Option<&'static Line> {
-    (version.major == 3)
-        .then(|| LINES.iter().find(|line| line.minor == version.minor))
-        .flatten()
+    (version.major == 3).then(|| LINES.iter().find(|line| line.minor == version.minor)).flatten()
 }
 
 /// The release that the user probably means by `v3.5.35`, `3.5.35-0` or `3.5`. A bare line means

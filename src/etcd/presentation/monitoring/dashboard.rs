@@ -8,12 +8,7 @@ use super::{FSYNC_P99, QUOTA_USAGE};
 type Panel = (&'static str, &'static str, &'static str, &'static str);
 
 const PANELS: [Panel; 10] = [
-    (
-        "Members up",
-        "short",
-        "sum by (cluster) (up{job=\"etcd\"})",
-        "{{cluster}}",
-    ),
+    ("Members up", "short", "sum by (cluster) (up{job=\"etcd\"})", "{{cluster}}"),
     (
         "Members with a leader",
         "short",
@@ -27,12 +22,7 @@ const PANELS: [Panel; 10] = [
         "etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"}",
         "{{cluster}} {{instance}}",
     ),
-    (
-        "WAL fsync latency (p99)",
-        "s",
-        FSYNC_P99,
-        "{{cluster}} {{instance}}",
-    ),
+    ("WAL fsync latency (p99)", "s", FSYNC_P99, "{{cluster}} {{instance}}"),
     (
         "Peer round-trip time (p99)",
         "s",
@@ -80,7 +70,9 @@ pub fn dashboard() -> String {
             "datasource": source,
             "gridPos": { "x": index % 2 * 12, "y": index / 2 * 8, "w": 12, "h": 8 },
             "fieldConfig": { "defaults": { "unit": unit, "min": 0 }, "overrides": [] },
-            "targets": [{ "refId": "A", "datasource": source, "expr": query, "legendFormat": legend }],
+            "targets": [{
+                "refId": "A", "datasource": source, "expr": query, "legendFormat": legend
+            }],
         })
     });
     let clusters = "label_values(etcd_server_has_leader, cluster)";
@@ -91,7 +83,9 @@ pub fn dashboard() -> String {
         "time": { "from": "now-6h", "to": "now" },
         "refresh": "30s",
         "templating": { "list": [
-            { "name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus" },
+            {
+                "name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus"
+            },
             {
                 "name": "cluster", "label": "Cluster", "type": "query", "datasource": source,
                 "query": clusters, "definition": clusters, "refresh": 2,

@@ -12,16 +12,14 @@ use crate::remote::hosts::Hosts;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Asks one of these hosts after another. The change is in effect already, so a failure is a warning.
+/// Asks one of these hosts after another. The change is in effect already, so a failure is a
+/// warning.
 pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) -> Problems {
     let mut failure = None;
     for key in keys {
-        let request = SaveAccessRequest {
-            cluster_id: cluster.id.clone(),
-        };
-        let call = hosts.call(key, "SaveAccess", |mut client| async move {
-            client.save_access(request).await
-        });
+        let request = SaveAccessRequest { cluster_id: cluster.id.clone() };
+        let call = hosts
+            .call(key, "SaveAccess", |mut client| async move { client.save_access(request).await });
         match timeout(TIMEOUT, call).await {
             Ok(Ok(saved)) if saved.schedules > 0 => return Problems::new(),
             // It has no schedule, or is not known to have one.
@@ -32,9 +30,17 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) 
         }
     }
     failure.map_or_else(Problems::new, |why| {
-        let detail = format!("{} The change is in effect, but a recovery on new hosts would revert it until the next backup succeeds.", sentence(&why));
-let hint = format!("Run \
-             `terraform-provider-etcd backup {}` when the bucket is available.", cluster.name);
-        Problem::warning("The change of access was not saved in the bucket", detail).with_hint(hint).into()
+        let detail = format!(
+            "{} The change is in effect, but a recovery on new hosts would revert it until the \
+             next backup succeeds.",
+            sentence(&why)
+        );
+        let hint = format!(
+            "Run `terraform-provider-etcd backup {}` when the bucket is available.",
+            cluster.name
+        );
+        Problem::warning("The change of access was not saved in the bucket", detail)
+            .with_hint(hint)
+            .into()
     })
 }

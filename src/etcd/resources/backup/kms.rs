@@ -6,11 +6,7 @@ use store::Credentials;
 
 /// The access key for KMS: that of `kms_credentials`, or without that block that of `s3`.
 pub(crate) fn credentials(storage: &Storage) -> Option<Credentials> {
-    if storage.kms_credentials.is_null() {
-        storage.bucket_key()
-    } else {
-        storage.own_kms_key()
-    }
+    if storage.kms_credentials.is_null() { storage.bucket_key() } else { storage.own_kms_key() }
 }
 
 /// Warns if AWS KMS would get the region or the access key of another service.
@@ -19,20 +15,14 @@ pub(crate) fn check(storage: &Storage) -> Problems {
     if keys.kms_key_id.is_null() || !keys.kms_endpoint.is_null() {
         return problems;
     }
-    let is_elsewhere = s3
-        .place
-        .endpoint
-        .known()
-        .is_some_and(|url| !url.contains(".amazonaws.com"));
+    let is_elsewhere = s3.place.endpoint.known().is_some_and(|url| !url.contains(".amazonaws.com"));
     if let Some(key_id) = keys.kms_key_id.known()
         && !key_id.starts_with("arn:")
         && keys.kms_region.is_null()
         && (storage.s3.is_null() || is_elsewhere)
     {
         let mut invalid = Problems::new();
-        let bucket = storage
-            .bucket(&mut invalid)
-            .filter(|_| !invalid.has_errors());
+        let bucket = storage.bucket(&mut invalid).filter(|_| !invalid.has_errors());
         let region = Kms::of(key_id, None, bucket.as_ref()).region;
         let detail = format!(
             "No bucket in AWS determines the region of {key_id}, so the key is looked up in \
@@ -40,20 +30,15 @@ pub(crate) fn check(storage: &Storage) -> Problems {
         );
         let hint = "Set kms_region, or set kms_key_id to the key's ARN.";
         problems
-            .warning(
-                Keys::KMS_KEY_ID,
-                "The region of the KMS key is not set",
-                detail,
-            )
+            .warning(Keys::KMS_KEY_ID, "The region of the KMS key is not set", detail)
             .hint(hint);
     }
     if is_elsewhere && storage.kms_credentials.is_null() && !s3.key.access_key_id.is_null() {
         let summary = "AWS KMS would get the access key of another service";
         let detail = "The access key in s3 is also used for KMS, but the bucket is not in AWS.";
-        let hint = "Add a kms_credentials block with an AWS access key, or an empty one for the default credentials.";
-        problems
-            .warning(Keys::KMS_KEY_ID, summary, detail)
-            .hint(hint);
+        let hint = "Add a kms_credentials block with an AWS access key, or an empty one for the \
+                    default credentials.";
+        problems.warning(Keys::KMS_KEY_ID, summary, detail).hint(hint);
     }
     problems
 }
@@ -83,18 +68,12 @@ mod tests {
     fn warns_if_kms_would_inherit_from_another_service() {
         let minio = Some("https://minio.example:9000");
         assert_eq!(warnings(minio, |_| {}).len(), 2);
-        assert_eq!(
-            warnings(None, |_| {}),
-            ["The region of the KMS key is not set"]
-        );
+        assert_eq!(warnings(None, |_| {}), ["The region of the KMS key is not set"]);
         let own = |storage: &mut Storage| {
             storage.keys.kms_region = "eu-west-1".into();
             storage.kms_credentials = KmsEncryptKey::default().into();
         };
         assert_eq!(warnings(minio, own), [""; 0]);
-        assert_eq!(
-            warnings(Some("https://s3.eu-west-1.amazonaws.com"), |_| {}),
-            [""; 0]
-        );
+        assert_eq!(warnings(Some("https://s3.eu-west-1.amazonaws.com"), |_| {}), [""; 0]);
     }
 }

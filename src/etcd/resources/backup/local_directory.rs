@@ -20,7 +20,8 @@ pub(crate) fn resolve(path: &str) -> PathBuf {
     resolved
 }
 
-/// Terragrunt runs the CLI in a copy of the module. With `--download-dir`, only its version file identifies that copy.
+/// Terragrunt runs the CLI in a copy of the module. With `--download-dir`, only its version file
+/// identifies that copy.
 fn is_in_cache(path: &Path) -> bool {
     path.ancestors().any(|directory| {
         directory.ends_with(".terragrunt-cache")
@@ -37,14 +38,11 @@ pub(crate) fn check(local: &LocalDirectory) -> Problems {
             .warning(
                 LocalDirectory::DIRECTORY,
                 "The snapshot directory is inside Terragrunt's cache",
-                format!(
-                    "It resolves to {}, which is deleted with the cache.",
-                    directory.display()
-                ),
+                format!("It resolves to {}, which is deleted with the cache.", directory.display()),
             )
             .hint(
-                "Set directory to an absolute path outside \
-                 the cache, such as one built from get_terragrunt_dir(), or use an s3 block.",
+                "Set directory to an absolute path outside the cache, such as one built from \
+                 get_terragrunt_dir(), or use an s3 block.",
             );
     }
     problems

@@ -1,4 +1,5 @@
-//! The `passphrase` block. Its value is write-only, so a state shows only that the block is present.
+//! The `passphrase` block. Its value is write-only, so a state shows only that the block is
+//! present.
 
 use model::{Problems, field::Field as _};
 use planner::backup::{Encryption, Passphrase, Storage};
@@ -10,10 +11,7 @@ pub(crate) fn check(config: &Storage) -> Problems {
     if block.is_null() || !block.is_wholly_known() {
         return problems;
     }
-    let cause = match config
-        .passphrase()
-        .map(|passphrase| store::check_passphrase(&passphrase))
-    {
+    let cause = match config.passphrase().map(|passphrase| store::check_passphrase(&passphrase)) {
         Some(Ok(())) => return problems,
         Some(Err(error)) => sentence(&error.to_string()),
         None => "passphrase.value is not set. An ephemeral variable needs a value in every plan \
@@ -21,11 +19,7 @@ pub(crate) fn check(config: &Storage) -> Problems {
             .to_owned(),
     };
     let detail = format!("{cause} Nothing was changed.");
-    problems.error(
-        Storage::PASSPHRASE.member(Passphrase::VALUE),
-        "Invalid passphrase",
-        detail,
-    );
+    problems.error(Storage::PASSPHRASE.member(Passphrase::VALUE), "Invalid passphrase", detail);
     problems
 }
 

@@ -119,15 +119,7 @@ pub(crate) async fn take(
             continue;
         };
         let read = |client| {
-            Box::pin(receive(
-                client,
-                request.clone(),
-                &cluster,
-                &store,
-                to,
-                kms_credentials,
-                label,
-            ))
+            Box::pin(receive(client, request.clone(), &cluster, &store, to, kms_credentials, label))
         };
         let taken = Bucket::with_md5_fallback(store.places().bucket, || {
             hosts.call(key, "ReadSnapshot", read)
@@ -166,23 +158,16 @@ pub(crate) async fn take_on_host(
             "Set node to one of the cluster's node keys.",
         )
     })?;
-    let request = BackUpRequest {
-        job: serde_json::to_string(&job).expect("a job serializes to JSON"),
-    };
-    let taking = hosts.call(node, "BackUp", |mut client| async move {
-        client.back_up(request).await
-    });
+    let request =
+        BackUpRequest { job: serde_json::to_string(&job).expect("a job serializes to JSON") };
+    let taking =
+        hosts.call(node, "BackUp", |mut client| async move { client.back_up(request).await });
     let progress = Progress::bytes(format!("saving a snapshot on node {node}"));
     let subject = (job.cluster.as_str(), None);
-    let answer = progress
-        .follow(&hosts.node(node).await?, subject, taking)
-        .await?;
+    let answer = progress.follow(&hosts.node(node).await?, subject, taking).await?;
     let manifest: Result<Manifest, _> = serde_json::from_str(&answer.manifest);
     let folder = format!("{}/{}/", job.directory.unwrap_or_default(), job.cluster);
-    let name = answer
-        .path
-        .strip_prefix(&folder)
-        .and_then(BackupName::parse);
+    let name = answer.path.strip_prefix(&folder).and_then(BackupName::parse);
     let (manifest, (name, _)) = manifest.ok().zip(name).ok_or_else(|| {
         HostError::refused(
             format!("the host of node \"{node}\" did not report the snapshot that it wrote"),
@@ -190,16 +175,8 @@ pub(crate) async fn take_on_host(
         )
     })?;
     Ok(Taken {
-        location: format!(
-            "{} on {}",
-            host::shown(&answer.path),
-            hosts.target(node).host
-        ),
-        written: Written {
-            name,
-            manifest,
-            lost: None,
-        },
+        location: format!("{} on {}", host::shown(&answer.path), hosts.target(node).host),
+        written: Written { name, manifest, lost: None },
     })
 }
 
@@ -239,9 +216,7 @@ async fn receive(
     let mut stream = client.read_snapshot(request).await?.into_inner();
     let first = stream.message().await?.and_then(|message| message.part);
     let Some(Part::Source(source)) = first else {
-        return Err(Status::internal(
-            "the snapshot stream does not start with its metadata",
-        ));
+        return Err(Status::internal("the snapshot stream does not start with its metadata"));
     };
     let (sender, snapshot) = mpsc::channel(QUEUED_CHUNKS);
     let progress = Progress::bytes(format!("saving a snapshot of node {}", source.node));
@@ -264,18 +239,8 @@ async fn receive(
         }
         Ok(())
     };
-    let draft = Manifest {
-        compression: to.compression,
-        ..draft(cluster, source)
-    };
-    let writing = back_up(
-        store.places(),
-        label,
-        &to.encryption,
-        kms_credentials,
-        draft,
-        snapshot,
-    );
+    let draft = Manifest { compression: to.compression, ..draft(cluster, source) };
+    let writing = back_up(store.places(), label, &to.encryption, kms_credentials, draft, snapshot);
     let (read, written) = tokio::join!(reading, writing);
     read?;
     Ok(Response::new(written))

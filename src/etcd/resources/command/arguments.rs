@@ -1,4 +1,5 @@
-//! The commands and flags of the CLI. Help texts, shell completions and `docs/guides/cli.md` are generated from this file.
+//! The commands and flags of the CLI. Help texts, shell completions and `docs/guides/cli.md` are
+//! generated from this file.
 
 use std::path::PathBuf;
 
@@ -6,7 +7,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// Deploys and operates etcd clusters on your own hosts.
 ///
-/// OpenTofu and Terraform start this binary for configurations that list it in `required_providers`. The commands below are for running it directly.
+/// OpenTofu and Terraform start this binary for configurations that list it in
+/// `required_providers`. The commands below are for running it directly.
 #[derive(Debug, Parser)]
 #[command(
     name = super::BINARY,
@@ -29,13 +31,15 @@ pub(super) enum Command {
     Backup(BackupArguments),
     /// List the backups of clusters, with the age and size of the latest
     Backups(BackupsArguments),
-    /// List the recovery windows in a bucket, or write a plain snapshot of any point in them. Needs no hosts and no state
+    /// List the recovery windows in a bucket, or write a plain snapshot of any point in them. Needs
+    /// no hosts and no state
     Recover(Box<RecoverArguments>),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
     /// Install this binary into a plugin directory of OpenTofu and Terraform
     Install {
-        /// The plugin directory or filesystem mirror. It is created if necessary (default: ~/.terraform.d/plugins)
+        /// The plugin directory or filesystem mirror. It is created if necessary (default:
+        /// ~/.terraform.d/plugins)
         #[arg(long, value_name = "DIRECTORY")]
         directory: Option<PathBuf>,
     },
@@ -100,7 +104,12 @@ pub(super) struct BackupsArguments {
     #[command(flatten)]
     pub(super) sources: SourceArguments,
     /// The number of backups to list for each location, up to 10000
-    #[arg(long, value_name = "COUNT", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 20,
+        value_parser = clap::value_parser!(u32).range(1..=10_000)
+    )]
     pub(super) limit: u32,
     /// Print the list as JSON
     #[arg(long)]
@@ -141,20 +150,10 @@ pub(super) struct RecoverArguments {
     #[arg(long, value_name = "FILE")]
     pub(super) output: Option<String>,
     /// The backup to start from, as in restore.from
-    #[arg(
-        long,
-        value_name = "BACKUP",
-        default_value = "latest",
-        requires = "output"
-    )]
+    #[arg(long, value_name = "BACKUP", default_value = "latest", requires = "output")]
     pub(super) from: String,
     /// Stop at the last recovery point at or before this time, in RFC 3339 format
-    #[arg(
-        long,
-        value_name = "TIME",
-        requires = "output",
-        conflicts_with = "to_revision"
-    )]
+    #[arg(long, value_name = "TIME", requires = "output", conflicts_with = "to_revision")]
     pub(super) to_time: Option<String>,
     /// Stop at this revision
     #[arg(long, value_name = "REVISION", requires = "output")]
@@ -183,7 +182,8 @@ pub(super) struct DiscoverArguments {
 pub(super) struct MirrorArguments {
     /// The mirror directory. It is created if necessary, and other files in it are kept
     pub(super) directory: String,
-    /// The etcd versions to download (default: the latest 3.5, which a cluster without a version gets)
+    /// The etcd versions to download (default: the latest 3.5, which a cluster without a version
+    /// gets)
     #[arg(value_name = "VERSION")]
     pub(super) versions: Vec<String>,
     /// The architectures of the hosts, separated by commas
@@ -206,7 +206,8 @@ pub(super) enum HostArchitecture {
 /// Where a command finds the clusters.
 #[derive(Debug, Args)]
 pub(super) struct SourceArguments {
-    /// A state file, a directory to search for state files, or - for standard input (default: ./terraform.tfstate)
+    /// A state file, a directory to search for state files, or - for standard input (default:
+    /// ./terraform.tfstate)
     #[arg(long = "state", value_name = "PATH", value_delimiter = ',')]
     pub(super) states: Vec<String>,
     /// Inspect the resources that the provider manages on this host. No state is needed
@@ -221,20 +222,22 @@ pub(super) struct LoginArguments {
     /// The SSH user (default: from the state or the SSH configuration, otherwise root)
     #[arg(long)]
     pub(super) user: Option<String>,
-    /// The private key (default: from the SSH configuration, the SSH agent, or the standard key files)
+    /// The private key (default: from the SSH configuration, the SSH agent, or the standard key
+    /// files)
     #[arg(long, value_name = "FILE")]
     pub(super) identity: Option<String>,
-    #[arg(
-        long,
-        value_name = "FILE",
-        help = "The known hosts file (default: ~/.ssh/known_hosts)"
-    )]
+    #[arg(long, value_name = "FILE", help = "The known hosts file (default: ~/.ssh/known_hosts)")]
     pub(super) known_hosts: Option<String>,
     /// The OpenSSH client configuration, or none (default: ~/.ssh/config)
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<String>,
     /// The connection timeout for each host
-    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = 5,
+        value_parser = clap::value_parser!(u32).range(1..)
+    )]
     pub(super) timeout: u32,
 }
 

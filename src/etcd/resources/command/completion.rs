@@ -10,7 +10,8 @@ pub(super) fn script(shell: Shell) -> Result<String, FromUtf8Error> {
     let (mut definition, mut script) = (definition(), Vec::new());
     match shell {
         Shell::Bash => {
-            // The bash script of clap_complete 4.6 completes no flags of subcommands if the binary's name has a hyphen.
+            // The bash script of clap_complete 4.6 completes no flags of subcommands if the
+            // binary's name has a hyphen.
             let alias = BINARY.replace('-', "_");
             generate(shells::Bash, &mut definition, &alias, &mut script);
             let registration = format!("complete -F _{alias} -o bashdefault -o default {BINARY}\n");

@@ -21,7 +21,10 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
         survey
     });
     let findings = survey.diagnose(name).ok_or_else(|| {
-        format!("cluster {name} was not found. Run `terraform-provider-etcd status` with the same flags to list the clusters")
+        format!(
+            "cluster {name} was not found. Run `terraform-provider-etcd status` with the same \
+             flags to list the clusters"
+        )
     })?;
     let worst = findings.iter().map(|finding| finding.problem.health).max();
     Ok(Output {

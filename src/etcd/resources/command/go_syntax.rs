@@ -1,6 +1,8 @@
-//! Translates the flag syntax of OpenTofu and Terraform, which is that of Go's `flag` package, into the syntax of clap.
+//! Translates the flag syntax of OpenTofu and Terraform, which is that of Go's `flag` package, into
+//! the syntax of clap.
 //!
-//! A long flag may have one hyphen (`-json`), and the argument after a flag is its value even if it starts with a hyphen.
+//! A long flag may have one hyphen (`-json`), and the argument after a flag is its value even if it
+//! starts with a hyphen.
 
 use clap::Command;
 

@@ -13,7 +13,8 @@ use super::{VERSION, place};
 /// Part of the source address that configurations name.
 const SOURCE: &str = "etcd-fleet/etcd";
 
-/// The default registries of OpenTofu and Terraform. Each CLI searches the directory of its own registry.
+/// The default registries of OpenTofu and Terraform. Each CLI searches the directory of its own
+/// registry.
 const REGISTRIES: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"];
 
 /// The plugin directory that both CLIs search by default, relative to the user's home.
@@ -23,64 +24,61 @@ const PLUGINS: &str = ".terraform.d/plugins";
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error(
-        "this build has no helper for hosts, so it could not manage any. Nothing was installed. Build it with \
-         `cargo install --locked --path src/provider`, or set ETCD_NODE_PATH to a static etcd-node binary"
+        "this build has no helper for hosts, so it could not manage any. Nothing was installed. \
+         Build it with `cargo install --locked --path src/provider`, or set ETCD_NODE_PATH to a \
+         static etcd-node binary"
     )]
     NoHelper,
     #[error("cannot locate the plugin directory: HOME is not set. Set it, or pass --directory")]
     NoHome,
-    #[error("cannot write {}. Check the owner and permissions of the plugin directory", path.display())]
+    #[error(
+        "cannot write {}. Check the owner and permissions of the plugin directory", path.display()
+    )]
     File { path: PathBuf, source: io::Error },
 }
 
 /// Returns a summary and the next steps.
 pub(super) fn run(directory: Option<&Path>, helpers: &HelperSource) -> Result<String, Error> {
-    let architectures = Architecture::ALL
-        .into_iter()
-        .filter(|architecture| helpers.get(*architecture).is_some());
+    let architectures =
+        Architecture::ALL.into_iter().filter(|architecture| helpers.get(*architecture).is_some());
     let architectures: Vec<&str> = architectures.map(Architecture::machine).collect();
     if architectures.is_empty() {
         return Err(Error::NoHelper);
     }
-    let home = env::var_os("HOME")
-        .filter(|home| !home.is_empty())
-        .map(PathBuf::from);
+    let home = env::var_os("HOME").filter(|home| !home.is_empty()).map(PathBuf::from);
     let default = home.as_ref().map(|home| home.join(PLUGINS));
     let plugins = directory.or(default.as_deref()).ok_or(Error::NoHome)?;
-    let plugins = std::path::absolute(plugins).map_err(|source| Error::File {
-        path: plugins.to_owned(),
-        source,
-    })?;
+    let plugins = std::path::absolute(plugins)
+        .map_err(|source| Error::File { path: plugins.to_owned(), source })?;
     let platform = platform(env::consts::OS, env::consts::ARCH);
     for registry in REGISTRIES {
         let directory = plugins.join(registry).join(SOURCE);
         copy(&directory.join(VERSION).join(&platform))?;
-        write_index(&directory, &platform).map_err(|source| Error::File {
-            path: directory,
-            source,
-        })?;
+        write_index(&directory, &platform)
+            .map_err(|source| Error::File { path: directory, source })?;
     }
     let override_hint = if default.as_ref() == Some(&plugins) {
         home.and_then(|home| installation_override(&home)).map_or_else(String::new, |file| {
             format!(
-                "\n{} configures provider installation. Add this to its `provider_installation` block:\n\n{}",
+                "\n{} configures provider installation. Add this to its `provider_installation` \
+                 block:\n\n{}",
                 file.display(),
                 mirror_blocks(&plugins)
             )
         })
     } else {
         format!(
-            "\nThe CLIs must be configured to search this directory. Add this to the file that TF_CLI_CONFIG_FILE names, \
-             or else to ~/.terraformrc. OpenTofu reads ~/.tofurc instead if that exists:\n\nprovider_installation {{\n{}}}\n",
+            "\nThe CLIs must be configured to search this directory. Add this to the file that \
+             TF_CLI_CONFIG_FILE names, or else to ~/.terraformrc. OpenTofu reads ~/.tofurc \
+             instead if that exists:\n\nprovider_installation {{\n{}}}\n",
             mirror_blocks(&plugins)
         )
     };
     Ok(format!(
-        "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {}.\n\
-         It can manage {} hosts.\n\n\
-         Add it to your configuration, then run `tofu init` or `terraform init`:\n\n\
-         terraform {{\n  required_providers {{\n    etcd = {{\n      source  = \"{SOURCE}\"\n      \
-         version = \"{VERSION}\"\n    }}\n  }}\n}}\n{override_hint}",
+        "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {}.\nIt \
+         can manage {} hosts.\n\nAdd it to your configuration, then run `tofu init` or `terraform \
+         init`:\n\nterraform {{\n  required_providers {{\n    etcd = {{\n      source  = \
+         \"{SOURCE}\"\n      version = \"{VERSION}\"\n    }}\n  }}\n}}\n{override_hint}",
         plugins.display(),
         architectures.join(" and ")
     ))
@@ -92,8 +90,8 @@ fn mirror_blocks(plugins: &Path) -> String {
     // The CLI configuration is HCL 1, whose strings have the escapes of JSON.
     let path = json!(plugins.to_string_lossy());
     format!(
-        "  filesystem_mirror {{\n    path    = {path}\n    include = {sources}\n  }}\n  \
-         direct {{\n    exclude = {sources}\n  }}\n"
+        "  filesystem_mirror {{\n    path    = {path}\n    include = {sources}\n  }}\n  direct \
+         {{\n    exclude = {sources}\n  }}\n"
     )
 }
 
@@ -112,14 +110,13 @@ fn platform(os: &str, architecture: &str) -> String {
 fn copy(directory: &Path) -> Result<(), Error> {
     let path = directory.join(format!("terraform-provider-etcd_v{VERSION}"));
     let own = env::current_exe();
-    own.and_then(|own| place(&own, &path, 0o755))
-        .map_err(|source| Error::File { path, source })
+    own.and_then(|own| place(&own, &path, 0o755)).map_err(|source| Error::File { path, source })
 }
 
 /// Lists the installed versions in the JSON files of a provider mirror.
 ///
-/// The CLIs ignore these files, but Terragrunt's provider cache finds a mirror's versions only through them. It then
-/// links to the unpacked directory, so `url` needs no archive behind it.
+/// The CLIs ignore these files, but Terragrunt's provider cache finds a mirror's versions only
+/// through them. It then links to the unpacked directory, so `url` needs no archive behind it.
 fn write_index(directory: &Path, platform: &str) -> io::Result<()> {
     let mut versions = Map::new();
     for entry in fs::read_dir(directory)? {
@@ -131,10 +128,7 @@ fn write_index(directory: &Path, platform: &str) -> io::Result<()> {
             versions.insert(version, json!({}));
         }
     }
-    write_json(
-        &directory.join("index.json"),
-        &json!({ "versions": versions }),
-    )
+    write_json(&directory.join("index.json"), &json!({ "versions": versions }))
 }
 
 /// Leaves an unchanged file alone, because a concurrent `init` may be reading it.
@@ -146,19 +140,15 @@ fn write_json(path: &Path, value: &Value) -> io::Result<()> {
     fs::write(path, text)
 }
 
-/// The CLI configuration file, if it configures provider installation. The CLI then ignores the default plugin
-/// directory.
+/// The CLI configuration file, if it configures provider installation. The CLI then ignores the
+/// default plugin directory.
 fn installation_override(home: &Path) -> Option<PathBuf> {
     let files = if let Some(file) = env::var_os("TF_CLI_CONFIG_FILE") {
         vec![file.into()]
     } else {
         let settings = env::var_os("XDG_CONFIG_HOME").filter(|path| !path.is_empty());
         let settings = settings.map_or_else(|| home.join(".config"), PathBuf::from);
-        vec![
-            home.join(".tofurc"),
-            settings.join("opentofu/tofurc"),
-            home.join(".terraformrc"),
-        ]
+        vec![home.join(".tofurc"), settings.join("opentofu/tofurc"), home.join(".terraformrc")]
     };
     files.into_iter().find(|file| {
         input::read(file, input::TEXT_FILE_BYTES)
@@ -189,11 +179,7 @@ mod tests {
     fn the_index_lists_every_version_of_this_platform() -> io::Result<()> {
         let directory = tempfile::tempdir()?;
         let path = |name: &str| directory.path().join(name);
-        for package in [
-            "0.1.0/linux_amd64",
-            "0.2.0/linux_amd64",
-            "0.3.0/darwin_arm64",
-        ] {
+        for package in ["0.1.0/linux_amd64", "0.2.0/linux_amd64", "0.3.0/darwin_arm64"] {
             fs::create_dir_all(path(package))?;
         }
         // The second run also finds the files of the first.

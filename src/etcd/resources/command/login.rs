@@ -9,7 +9,8 @@ use runtime::ssh::{Connection, LoginConfig};
 use super::arguments::LoginArguments;
 use crate::{config::ssh::Settings, etcd_status::HostAccess};
 
-/// The binary passes the helpers down, so that a change of the helper does not recompile this crate.
+/// The binary passes the helpers down, so that a change of the helper does not recompile this
+/// crate.
 pub(super) static HELPERS: OnceLock<fn() -> Result<HelperSource, HelperError>> = OnceLock::new();
 
 /// How long the helper may wait for a slow or hung member. The host is not unreachable meanwhile.
@@ -21,16 +22,10 @@ pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<
     let user = arguments.user.clone();
     let operator = format!("the CLI with pid {}", std::process::id());
     Ok(HostAccess {
-        pool: Pool::new(
-            HELPERS.get().ok_or("this build has no helper")?()?,
-            &operator,
-        ),
+        pool: Pool::new(HELPERS.get().ok_or("this build has no helper")?()?, &operator),
         route: Box::new(move |node| {
             let user = user.clone().or_else(|| node.user.clone());
-            settings.target(&NodeConfig {
-                user,
-                ..node.clone()
-            })
+            settings.target(&NodeConfig { user, ..node.clone() })
         }),
         timeout: connect_timeout(arguments) * 2 + SLOW_MEMBER,
     })

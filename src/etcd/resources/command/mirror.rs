@@ -1,4 +1,5 @@
-//! `terraform-provider-etcd mirror`: fills a directory with all archives that hosts need, for air-gapped networks.
+//! `terraform-provider-etcd mirror`: fills a directory with all archives that hosts need, for
+//! air-gapped networks.
 
 use std::{
     fs, io,
@@ -48,11 +49,7 @@ fn with_hint(error: &download::Error) -> String {
 
 /// Adds the archives of etcd, step-ca and step to the directory. Other files in it are kept.
 pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
-    let MirrorArguments {
-        directory,
-        versions,
-        architectures,
-    } = arguments;
+    let MirrorArguments { directory, versions, architectures } = arguments;
     // A version given as the first argument would become the directory name.
     if version::plain(directory).is_some() {
         return Err(Error::NoDirectory);
@@ -63,11 +60,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
     // As in a plan, the environment may set another source and custom checksums.
     let archives = read_archives(&Download::default(), &mut diagnostics);
     if let Some(problem) = diagnostics.iter().next() {
-        return Err(Error::Checksums(format!(
-            "{}: {}",
-            problem.summary,
-            problem.detail()
-        )));
+        return Err(Error::Checksums(format!("{}: {}", problem.summary, problem.detail())));
     }
     let downloads = Downloads::new(read_source(&Download::default()), None);
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -89,8 +82,8 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
         lines.push(line);
     }
     Ok(format!(
-        "{}\nCopy {} to the machine that runs the provider, and configure it as the mirror:\n\nprovider \"etcd\" {{\n  download {{\n    \
-         mirror = \"{}\"\n  }}\n}}\n",
+        "{}\nCopy {} to the machine that runs the provider, and configure it as the \
+         mirror:\n\nprovider \"etcd\" {{\n  download {{\n    mirror = \"{}\"\n  }}\n}}\n",
         lines.concat(),
         directory.display(),
         directory.display()
@@ -125,10 +118,7 @@ fn releases(
         etcd.push(version::default_version());
     }
     let etcd = etcd.into_iter().map(|version| (Project::Etcd, version));
-    let ca = [
-        (Project::StepCa, version::STEP_CA),
-        (Project::Step, version::STEP),
-    ];
+    let ca = [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)];
     let mut releases = Vec::new();
     for (project, version) in etcd.chain(ca) {
         releases.extend(architectures.iter().map(|architecture| Release {

@@ -98,7 +98,8 @@ fn execute(command: Command, helpers: Helpers) -> CommandResult {
     }
 }
 
-/// Commands that report health fail with "unknown", because monitoring systems read exit code 1 as a warning.
+/// Commands that report health fail with "unknown", because monitoring systems read exit code 1 as
+/// a warning.
 fn failure_code(command: &str) -> u8 {
     match command {
         "status" | "doctor" | "discover" => Health::Unknown.exit_code(),
@@ -106,8 +107,8 @@ fn failure_code(command: &str) -> u8 {
     }
 }
 
-/// Whether the syntax was valid, but an operand is missing, surplus or invalid. The documented exit code for that is the
-/// command's failure code, not [`EXIT_USAGE`].
+/// Whether the syntax was valid, but an operand is missing, surplus or invalid. The documented exit
+/// code for that is the command's failure code, not [`EXIT_USAGE`].
 fn is_bad_operand(error: &clap::Error, command: Option<&clap::Command>) -> bool {
     let context = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.as_str(),
@@ -143,8 +144,7 @@ fn place(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     let mut file = NamedTempFile::new_in(directory)?;
     io::copy(&mut fs::File::open(from)?, &mut file)?;
-    file.as_file()
-        .set_permissions(fs::Permissions::from_mode(mode))?;
+    file.as_file().set_permissions(fs::Permissions::from_mode(mode))?;
     file.persist(to)?;
     Ok(())
 }

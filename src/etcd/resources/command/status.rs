@@ -32,8 +32,8 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J\x1b[3J";
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error(
-        "no {DEFAULT_STATE} in the current directory. Pass --state PATH or --host HOST. For a remote backend, pipe \
-         `{} state pull` into this command, and add `--state -`",
+        "no {DEFAULT_STATE} in the current directory. Pass --state PATH or --host HOST. For a \
+         remote backend, pipe `{} state pull` into this command, and add `--state -`",
         Cli::current().command()
     )]
     NoState,
@@ -72,33 +72,21 @@ pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
 
 fn redraw(report: &str, operations: &[String]) -> io::Result<()> {
     let mut stdout = io::stdout();
-    let separator = if stdout.is_terminal() {
-        CLEAR_SCREEN
-    } else {
-        "\n"
-    };
+    let separator = if stdout.is_terminal() { CLEAR_SCREEN } else { "\n" };
     writeln!(stdout, "{separator}{report}\n{}", operations.join("\n"))?;
     stdout.flush()
 }
 
 /// Reads the states and hosts that `--state` and `--host` name.
 pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
-    let node = |host: &String| NodeConfig {
-        host: host.clone(),
-        ..NodeConfig::default()
-    };
+    let node = |host: &String| NodeConfig { host: host.clone(), ..NodeConfig::default() };
     // Empty items, as in `--host a,b,`, are ignored.
     let is_set = |item: &&String| !item.is_empty();
     let mut scope = Scope {
         hosts: sources.hosts.iter().filter(is_set).map(node).collect(),
         ..Scope::default()
     };
-    let mut paths: Vec<PathBuf> = sources
-        .states
-        .iter()
-        .filter(is_set)
-        .map(PathBuf::from)
-        .collect();
+    let mut paths: Vec<PathBuf> = sources.states.iter().filter(is_set).map(PathBuf::from).collect();
     if paths.is_empty() && scope.hosts.is_empty() {
         if !Path::new(DEFAULT_STATE).is_file() {
             return Err(Error::NoState);
@@ -108,9 +96,7 @@ pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
     for path in paths {
         for (path, text) in read_states(&path)? {
             let resources = resources_in_state(planner::text::decode(text).as_bytes());
-            scope
-                .resources
-                .extend(resources.map_err(|source| Error::State { path, source })?);
+            scope.resources.extend(resources.map_err(|source| Error::State { path, source })?);
         }
     }
     Ok(scope)
@@ -143,14 +129,13 @@ fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
     files.into_iter().map(read).collect()
 }
 
-/// Searches recursively, except in `.terraform`, where `terraform.tfstate` holds the backend configuration.
+/// Searches recursively, except in `.terraform`, where `terraform.tfstate` holds the backend
+/// configuration.
 fn find_states(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let path = entry.path();
-        let is_state = path
-            .extension()
-            .is_some_and(|extension| extension == "tfstate");
+        let is_state = path.extension().is_some_and(|extension| extension == "tfstate");
         // Symbolic links are not followed, because they can form a cycle.
         let kind = entry.file_type()?;
         if kind.is_dir() && entry.file_name() != ".terraform" {
@@ -167,25 +152,15 @@ fn select(fleet: Fleet, names: &[String]) -> Result<Fleet, Error> {
     if names.is_empty() {
         return Ok(fleet);
     }
-    let known: Vec<&str> = fleet
-        .clusters
-        .iter()
-        .map(|cluster| &*cluster.name)
-        .collect();
+    let known: Vec<&str> = fleet.clusters.iter().map(|cluster| &*cluster.name).collect();
     if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(Error::UnknownCluster {
             name: name.clone(),
-            known: if known.is_empty() {
-                "none".to_owned()
-            } else {
-                known.join(", ")
-            },
+            known: if known.is_empty() { "none".to_owned() } else { known.join(", ") },
         });
     }
     let clusters = fleet.clusters.into_iter();
-    let clusters = clusters
-        .filter(|cluster| names.contains(&cluster.name))
-        .collect();
+    let clusters = clusters.filter(|cluster| names.contains(&cluster.name)).collect();
     Ok(Fleet::new(fleet.seen_at, clusters, Vec::new(), Vec::new()))
 }
 
@@ -219,25 +194,20 @@ mod tests {
             fs::create_dir_all(path.parent().expect("a parent")).expect("created");
             fs::write(path, "{}").expect("written");
         };
-        for path in [
-            "b/terraform.tfstate",
-            "a/x.tfstate",
-            "a/.terraform/terraform.tfstate",
-            "a/main.tf",
-        ] {
+        for path in
+            ["b/terraform.tfstate", "a/x.tfstate", "a/.terraform/terraform.tfstate", "a/main.tf"]
+        {
             write(path);
         }
         let found = read_states(directory.path()).expect("states");
-        let names = found
-            .iter()
-            .map(|(path, _)| path.strip_prefix(directory.path()));
-        let names: Vec<_> = names
-            .map(|name| name.expect("inside the directory").display().to_string())
-            .collect();
+        let names = found.iter().map(|(path, _)| path.strip_prefix(directory.path()));
+        let names: Vec<_> =
+            names.map(|name| name.expect("inside the directory").display().to_string()).collect();
         assert_eq!(names, ["a/x.tfstate", "b/terraform.tfstate"]);
-        assert!(
-            matches!(read_states(&directory.path().join("a/.terraform/..")), Ok(found) if found.len() == 1)
-        );
+        assert!(matches!(
+            read_states(&directory.path().join("a/.terraform/..")),
+            Ok(found) if found.len() == 1
+        ));
         fs::create_dir(directory.path().join("empty")).expect("created");
         assert!(matches!(
             read_states(&directory.path().join("empty")),

@@ -54,17 +54,8 @@ pub(crate) fn identify(
 pub(crate) fn nodes(cluster: &Attr<ClusterHandle>) -> Nodes {
     let node = |(key, member): (&String, &Attr<MemberHandle>)| {
         // A null host becomes an empty one, which is reported.
-        let host = member
-            .member(|member| &member.host)
-            .decided()?
-            .unwrap_or_default();
-        Some((
-            key.clone(),
-            NodeConfig {
-                host,
-                ..NodeConfig::default()
-            },
-        ))
+        let host = member.member(|member| &member.host).decided()?.unwrap_or_default();
+        Some((key.clone(), NodeConfig { host, ..NodeConfig::default() }))
     };
     let members = cluster.known().and_then(|cluster| cluster.members.known());
     let nodes = members.and_then(|members| members.iter().map(node).collect());
@@ -91,7 +82,7 @@ fn members(cluster: &ClusterHandle) -> BTreeMap<NodeKey, Member> {
 
 fn invalid_cluster() -> Problem {
     let detail = "Set cluster to the cluster attribute of an etcd_cluster, such as \
-         etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the value: \
-         run an apply with -refresh-only first.";
+                  etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the \
+                  value: run an apply with -refresh-only first.";
     Problem::error("Invalid cluster reference", detail).at(ClusterHandle::ATTRIBUTE)
 }

@@ -37,10 +37,7 @@ pub(crate) fn value(
     IssuerHandle {
         name: issuer.name.as_str().into(),
         urls: issuer.urls.iter().cloned().collect(),
-        root_fingerprint: issuer
-            .fingerprint
-            .clone()
-            .map_or_else(Attr::unknown, Attr::Known),
+        root_fingerprint: issuer.fingerprint.clone().map_or_else(Attr::unknown, Attr::Known),
         provisioner: provisioner.into(),
         directory: issuer.directory.as_str().into(),
         port: i64::from(issuer.port).into(),
@@ -93,8 +90,8 @@ pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Problems) -> O
     let handle = issuer.known().and_then(parse);
     if handle.is_none() {
         let detail = "Set issuer to the issuer attribute of an etcd_step_ca, such as \
-             etcd_step_ca.main.issuer. For a step-ca that this provider does not manage, set \
-             name, urls, root_fingerprint and provisioner, and leave nodes empty.";
+                      etcd_step_ca.main.issuer. For a step-ca that this provider does not manage, \
+                      set name, urls, root_fingerprint and provisioner, and leave nodes empty.";
         diagnostics.error(IssuerHandle::ATTRIBUTE, "Invalid issuer", detail);
     }
     handle
@@ -104,28 +101,15 @@ fn parse(handle: &IssuerHandle) -> Option<Handle> {
     let valid = |entry: &Attr<IssuerNode>| {
         node(entry.known()?).filter(|(key, _)| NodeKey::parse(key).is_ok())
     };
-    let nodes: BTreeMap<_, _> = handle
-        .nodes
-        .known()?
-        .iter()
-        .map(valid)
-        .collect::<Option<_>>()?;
-    let urls: Vec<_> = handle
-        .urls
-        .known()?
-        .iter()
-        .map(Attr::cloned)
-        .collect::<Option<_>>()?;
+    let nodes: BTreeMap<_, _> = handle.nodes.known()?.iter().map(valid).collect::<Option<_>>()?;
+    let urls: Vec<_> = handle.urls.known()?.iter().map(Attr::cloned).collect::<Option<_>>()?;
     // The user described an external CA, whose hosts the provider never connects to.
     let is_external = nodes.is_empty() && !urls.is_empty();
     let (directory, port) = if is_external {
         handle.root_fingerprint.known()?;
         (String::new(), 0)
     } else {
-        (
-            handle.directory.cloned()?,
-            u16::try_from(handle.port.cloned()?).ok()?,
-        )
+        (handle.directory.cloned()?, u16::try_from(handle.port.cloned()?).ok()?)
     };
     let issuer = Issuer {
         name: Name::parse(handle.name.as_deref()?).ok()?,

@@ -1,4 +1,5 @@
-//! The controller's archive cache, keyed by hash. An entry is locked across processes during its download.
+//! The controller's archive cache, keyed by hash. An entry is locked across processes during its
+//! download.
 
 use std::{
     fs::File,
@@ -46,10 +47,7 @@ impl LockedArchive {
         let directory = directory.join(sha256);
         let path = directory.join(name);
         tokio::task::spawn_blocking(move || {
-            let failed = |source| Error::File {
-                path: directory.clone(),
-                source,
-            };
+            let failed = |source| Error::File { path: directory.clone(), source };
             std::fs::create_dir_all(&directory).map_err(failed)?;
             let lock = File::create(directory.join("lock")).map_err(failed)?;
             lock.lock().map_err(failed)?;
@@ -91,16 +89,11 @@ impl LockedArchive {
         url: &str,
         desired: &ExpectedChecksum,
     ) -> Result<Archive, Error> {
-        let failed = |source| Error::File {
-            path: self.path.clone(),
-            source,
-        };
+        let failed = |source| Error::File { path: self.path.clone(), source };
         let mut response = source::send_request(client, Method::GET, url).await?;
         let directory = self.path.parent().expect("a slot has a parent directory");
-        let mut file = tempfile::Builder::new()
-            .prefix(PARTIAL)
-            .tempfile_in(directory)
-            .map_err(failed)?;
+        let mut file =
+            tempfile::Builder::new().prefix(PARTIAL).tempfile_in(directory).map_err(failed)?;
         let mut hasher = Sha256::new();
         let cut = |error| source::failed(url, error);
         let name = url.rsplit('/').next().unwrap_or_default();
@@ -109,10 +102,7 @@ impl LockedArchive {
         while let Some(chunk) = response.chunk().await.map_err(cut)? {
             length += chunk.len();
             if length > ARCHIVE_MIB << 20 {
-                return Err(Error::TooLarge {
-                    place: url.to_owned(),
-                    limit_mib: ARCHIVE_MIB,
-                });
+                return Err(Error::TooLarge { place: url.to_owned(), limit_mib: ARCHIVE_MIB });
             }
             progress.at(length as u64, total);
             hasher.update(&chunk);
@@ -127,11 +117,7 @@ impl LockedArchive {
                 origin: desired.origin,
             });
         }
-        file.persist(&self.path)
-            .map_err(|error| failed(error.error))?;
-        Ok(Archive {
-            path: self.path.clone(),
-            sha256: found,
-        })
+        file.persist(&self.path).map_err(|error| failed(error.error))?;
+        Ok(Archive { path: self.path.clone(), sha256: found })
     }
 }

@@ -22,9 +22,7 @@ impl FromStr for Delivery {
             "upload" => Ok(Self::Upload),
             "relay" => Ok(Self::Relay),
             "direct" => Ok(Self::Direct),
-            _ => Err(format!(
-                "Expected \"upload\", \"relay\" or \"direct\", but got {text:?}."
-            )),
+            _ => Err(format!("Expected \"upload\", \"relay\" or \"direct\", but got {text:?}.")),
         }
     }
 }

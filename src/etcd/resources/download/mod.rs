@@ -1,7 +1,8 @@
-//! Release archives on the controller: downloaded once, verified, cached, and shared by all processes.
+//! Release archives on the controller: downloaded once, verified, cached, and shared by all
+//! processes.
 //!
-//! Selects an archive's source (a directory, a mirror or upstream) and verifies its checksum. The executor sends it
-//! to hosts.
+//! Selects an archive's source (a directory, a mirror or upstream) and verifies its checksum. The
+//! executor sends it to hosts.
 
 mod cache;
 mod delivery;
@@ -73,7 +74,8 @@ pub(crate) enum Error {
         /// Name of the archive.
         file: String,
     },
-    /// The only checksum would come from the mirror over plain HTTP, where an attacker could replace it.
+    /// The only checksum would come from the mirror over plain HTTP, where an attacker could
+    /// replace it.
     #[error("the SHA-256 of {file} is unknown, and {place} uses plain HTTP")]
     Unverified {
         /// Name of the archive.
@@ -98,7 +100,8 @@ pub(crate) enum Error {
         found: String,
         /// The expected SHA-256.
         desired: String,
-        /// The source of the expected checksum: the configuration, the table, or the release's checksum file.
+        /// The source of the expected checksum: the configuration, the table, or the release's
+        /// checksum file.
         origin: &'static str,
     },
     /// A file of the cache or of the source directory cannot be used.
@@ -116,10 +119,7 @@ pub(crate) enum Error {
 
 impl From<Error> for runtime::diagnostics::HostError {
     fn from(error: Error) -> Self {
-        Self::Download {
-            hint: error.hint(),
-            source: Box::new(error),
-        }
+        Self::Download { hint: error.hint(), source: Box::new(error) }
     }
 }
 
@@ -127,25 +127,25 @@ impl Error {
     /// What to do next, as a sentence.
     pub(crate) fn hint(&self) -> String {
         match self {
-            Self::NoSuchRelease { .. } => {
-                "check that the version exists. `terraform-provider-etcd mirror DIRECTORY VERSION` adds it to a mirror."
-                    .to_owned()
-            }
+            Self::NoSuchRelease { .. } => "check that the version exists. \
+                                           `terraform-provider-etcd mirror DIRECTORY VERSION` \
+                                           adds it to a mirror."
+                .to_owned(),
             Self::Fetch { .. } | Self::Status { .. } => {
-                "check that this machine can reach it, or set download { mirror = … }."
-                    .to_owned()
+                "check that this machine can reach it, or set download { mirror = … }.".to_owned()
             }
             Self::NoChecksum { .. } => {
                 "put the release's checksum file beside its archives.".to_owned()
             }
             Self::Unverified { file, .. } => format!(
-                "use https://, or put a line with the SHA-256 that the project publishes and {file} into a file, and \
-                 set download {{ sha256sums = … }} to it."
+                "use https://, or put a line with the SHA-256 that the project publishes and \
+                 {file} into a file, and set download {{ sha256sums = … }} to it."
             ),
             Self::TooLarge { .. } => "check what the mirror serves at that URL.".to_owned(),
             Self::Checksum { place, .. } => format!(
-                "download {place} again. If the mismatch persists, do not use it. For your own build, put a line \
-                 with its SHA-256 and its name into a file, and set download {{ sha256sums = … }} to it."
+                "download {place} again. If the mismatch persists, do not use it. For your own \
+                 build, put a line with its SHA-256 and its name into a file, and set download {{ \
+                 sha256sums = … }} to it."
             ),
             Self::File { .. } | Self::Client(_) => String::new(),
             Self::NoCache => "set download { cache = … }.".to_owned(),
@@ -159,8 +159,8 @@ pub(crate) struct Downloads {
     source: Source,
     cache: Option<PathBuf>,
     client: OnceCell<reqwest::Client>,
-    // One entry per archive in use, so that resources that need the same archive share one download and one checksum
-    // calculation.
+    // One entry per archive in use, so that resources that need the same archive share one download
+    // and one checksum calculation.
     transfers: Mutex<BTreeMap<String, Arc<Transfer>>>,
     delivery: Delivery,
     pub(crate) slow_uploads: slow_uploads::SlowUploads,
@@ -172,7 +172,8 @@ pub(crate) struct Transfer {
     /// Its checksum according to the source, if no other is known.
     published: OnceCell<ExpectedChecksum>,
     archive: OnceCell<Archive>,
-    /// The host that most recently offered it to others. Locked while it is uploaded, so that other hosts wait for the offer.
+    /// The host that most recently offered it to others. Locked while it is uploaded, so that other
+    /// hosts wait for the offer.
     pub(crate) offer: Mutex<Option<Offer>>,
     /// Set once its recompression has failed, which would happen again for every other host.
     pub(crate) has_failed_recompression: AtomicBool,
@@ -187,7 +188,8 @@ pub(crate) struct Offer {
 }
 
 impl Downloads {
-    /// Fetches archives from `source`, and stores downloads in `cache` (the user's cache directory if `None`).
+    /// Fetches archives from `source`, and stores downloads in `cache` (the user's cache directory
+    /// if `None`).
     pub(crate) fn new(source: Source, cache: Option<PathBuf>) -> Self {
         Self {
             source,
@@ -202,11 +204,7 @@ impl Downloads {
     /// A user who has chosen a route gets no advice about it.
     pub(crate) fn with_delivery(self, chosen: Option<Delivery>) -> Self {
         let Some(delivery) = chosen else { return self };
-        Self {
-            delivery,
-            slow_uploads: slow_uploads::SlowUploads::silent(),
-            ..self
-        }
+        Self { delivery, slow_uploads: slow_uploads::SlowUploads::silent(), ..self }
     }
 
     pub(crate) fn delivery(&self) -> Delivery {
@@ -224,8 +222,8 @@ impl Downloads {
         Arc::clone(transfers.entry(release.file_name()).or_default())
     }
 
-    /// The checksum that the archive must have: `expected`, or else the one in the source's checksum file. That file is
-    /// read once, so that all hosts get the same archive.
+    /// The checksum that the archive must have: `expected`, or else the one in the source's
+    /// checksum file. That file is read once, so that all hosts get the same archive.
     pub(crate) async fn checksum(
         &self,
         release: &Release,
@@ -242,11 +240,7 @@ impl Downloads {
             }
             self.source.check_transport(release)?;
             let url = self.source.checksum_url(release);
-            checksum(
-                &source::text(self.client().await?, &url).await?,
-                release,
-                &url,
-            )
+            checksum(&source::text(self.client().await?, &url).await?, release, &url)
         });
         published.await.cloned()
     }
@@ -261,10 +255,7 @@ impl Downloads {
         desired: Option<&ExpectedChecksum>,
     ) -> Result<Archive, Error> {
         let transfer = self.transfer(release).await;
-        let archive = transfer
-            .archive
-            .get_or_try_init(|| self.obtain(release, desired))
-            .await?;
+        let archive = transfer.archive.get_or_try_init(|| self.obtain(release, desired)).await?;
         match desired {
             Some(desired) if desired.sha256 != archive.sha256 => Err(Error::Checksum {
                 place: archive.path.display().to_string(),
@@ -299,9 +290,7 @@ impl Downloads {
                 match tokio::fs::metadata(&path).await {
                     Ok(_) => Ok(()),
                     Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                        Err(Error::NoSuchRelease {
-                            place: path.display().to_string(),
-                        })
+                        Err(Error::NoSuchRelease { place: path.display().to_string() })
                     }
                     Err(source) => Err(Error::File { path, source }),
                 }
@@ -331,23 +320,16 @@ impl Downloads {
     }
 
     async fn client(&self) -> Result<&reqwest::Client, Error> {
-        self.client
-            .get_or_try_init(|| async { source::client().map_err(Error::Client) })
-            .await
+        self.client.get_or_try_init(|| async { source::client().map_err(Error::Client) }).await
     }
 }
 
 /// The line of a `sha256sum` file that names the archive.
 fn checksum(text: &str, release: &Release, place: &str) -> Result<ExpectedChecksum, Error> {
     let file = release.file_name();
-    let desired = checksums::listed(text, &file).map(|sha256| ExpectedChecksum {
-        sha256,
-        origin: "the release's checksum file",
-    });
-    desired.ok_or_else(|| Error::NoChecksum {
-        place: place.to_owned(),
-        file,
-    })
+    let desired = checksums::listed(text, &file)
+        .map(|sha256| ExpectedChecksum { sha256, origin: "the release's checksum file" });
+    desired.ok_or_else(|| Error::NoChecksum { place: place.to_owned(), file })
 }
 
 async fn read(path: &Path) -> Result<String, Error> {
@@ -357,13 +339,10 @@ async fn read(path: &Path) -> Result<String, Error> {
         .expect("reading a file does not panic")
         .map(planner::text::decode)
         .map_err(|source| match source.kind() {
-            std::io::ErrorKind::NotFound => Error::NoSuchRelease {
-                place: path.display().to_string(),
-            },
-            _ => Error::File {
-                path: path.to_owned(),
-                source,
-            },
+            std::io::ErrorKind::NotFound => {
+                Error::NoSuchRelease { place: path.display().to_string() }
+            }
+            _ => Error::File { path: path.to_owned(), source },
         })
 }
 
@@ -375,19 +354,11 @@ async fn check(path: PathBuf, desired: &ExpectedChecksum) -> Result<Archive, Err
     .await
     .expect("hashing a file does not panic");
     let found = found.map_err(|source| match source.kind() {
-        std::io::ErrorKind::NotFound => Error::NoSuchRelease {
-            place: path.display().to_string(),
-        },
-        _ => Error::File {
-            path: path.clone(),
-            source,
-        },
+        std::io::ErrorKind::NotFound => Error::NoSuchRelease { place: path.display().to_string() },
+        _ => Error::File { path: path.clone(), source },
     })?;
     if found == desired.sha256 {
-        Ok(Archive {
-            path,
-            sha256: found,
-        })
+        Ok(Archive { path, sha256: found })
     } else {
         Err(Error::Checksum {
             place: path.display().to_string(),

@@ -1,7 +1,8 @@
 //! Recompresses a release archive for a slow link, while it is being sent.
 //!
-//! etcd, step-ca and step are Go programs with the same runtime and many of the same libraries. With zstd's long-distance
-//! matching and the step binary as a dictionary, the archives of etcd and step-ca shrink to about half their size.
+//! etcd, step-ca and step are Go programs with the same runtime and many of the same libraries.
+//! With zstd's long-distance matching and the step binary as a dictionary, the archives of etcd and
+//! step-ca shrink to about half their size.
 
 use std::{
     fs::File,
@@ -17,7 +18,8 @@ use super::{Archive, Error};
 
 /// One core compresses faster than a link of 20 Mbit/s sends. Higher levels do not.
 const LEVEL: i32 = 9;
-/// 128 MiB spans the dictionary and an archive, and is the largest window that a decoder accepts by default.
+/// 128 MiB spans the dictionary and an archive, and is the largest window that a decoder accepts by
+/// default.
 const WINDOW_LOG: u32 = 27;
 
 /// A binary that the receiving host has already installed.

@@ -8,11 +8,8 @@ use tracing::warn;
 use super::Error;
 
 /// Delays between attempts, long enough for a mirror to restart or recover from overload.
-const PAUSES: [Duration; 3] = [
-    Duration::from_millis(250),
-    Duration::from_millis(500),
-    Duration::from_secs(1),
-];
+const PAUSES: [Duration; 3] =
+    [Duration::from_millis(250), Duration::from_millis(500), Duration::from_secs(1)];
 
 /// The remaining retries.
 #[derive(Debug)]
@@ -41,7 +38,8 @@ impl Retries {
     }
 }
 
-/// Connection failures and timeouts are not retried, because waiting for them has already taken long enough.
+/// Connection failures and timeouts are not retried, because waiting for them has already taken
+/// long enough.
 fn is_transient(error: &Error) -> bool {
     match error {
         Error::Fetch { source, .. } => !source.is_connect() && !source.is_timeout(),

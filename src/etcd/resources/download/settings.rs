@@ -11,30 +11,33 @@ use super::{Delivery, Source};
 /// The blocks of the provider's configuration that concern etcd.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct EtcdConfig {
-    /// Controls how the release archives of etcd, step-ca and step are downloaded and delivered to hosts.
+    /// Controls how the release archives of etcd, step-ca and step are downloaded and delivered to
+    /// hosts.
     #[tf(block)]
     pub(crate) download: Attr<Download>,
 }
 
 #[derive(Clone, Default, PartialEq, Model)]
 pub(crate) struct Download {
-    /// URL or local directory of a mirror with the archives and their checksum files, at paths such as
-    /// `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`. Default: `ETCD_DOWNLOAD_MIRROR`, otherwise the projects' release
-    /// pages.
+    /// URL or local directory of a mirror with the archives and their checksum files, at paths such
+    /// as `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`. Default: `ETCD_DOWNLOAD_MIRROR`,
+    /// otherwise the projects' release pages.
     #[tf(optional)]
     mirror: Attr<String>,
-    /// Path of a checksum file in the format of `sha256sum`, for custom builds and for versions that the provider does not
-    /// know yet. An archive that is neither listed nor known is verified against its release's checksum file. Default:
-    /// `ETCD_DOWNLOAD_SHA256SUMS`.
+    /// Path of a checksum file in the format of `sha256sum`, for custom builds and for versions
+    /// that the provider does not know yet. An archive that is neither listed nor known is verified
+    /// against its release's checksum file. Default: `ETCD_DOWNLOAD_SHA256SUMS`.
     #[tf(optional)]
     sha256sums: Attr<String>,
-    /// How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each archive to one host, and
-    /// the others fetch it from that host. `direct` lets hosts download from the mirror or the release pages. With both,
-    /// hosts also pass the helper to each other. If a route fails, the provider falls back to the previous one in this
-    /// list. Hosts always verify the SHA-256. Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.
+    /// How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each
+    /// archive to one host, and the others fetch it from that host. `direct` lets hosts download
+    /// from the mirror or the release pages. With both, hosts also pass the helper to each other.
+    /// If a route fails, the provider falls back to the previous one in this list. Hosts always
+    /// verify the SHA-256. Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.
     #[tf(optional)]
     delivery: Attr<String>,
-    /// Directory in which downloaded archives are cached. Default: `$XDG_CACHE_HOME/terraform-provider-etcd`.
+    /// Directory in which downloaded archives are cached. Default:
+    /// `$XDG_CACHE_HOME/terraform-provider-etcd`.
     #[tf(optional)]
     pub(crate) cache: Attr<String>,
 }
@@ -58,10 +61,7 @@ pub(crate) fn read_source(download: &Download) -> Source {
 pub(crate) fn read_delivery(download: &Download, diagnostics: &mut Problems) -> Option<Delivery> {
     let text = or_variable(&download.delivery, "ETCD_DOWNLOAD_DELIVERY");
     let delivery = text?.parse().map_err(|detail: String| {
-        let error = Problem::error(
-            "Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY",
-            detail,
-        );
+        let error = Problem::error("Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY", detail);
         diagnostics.push(error.at(EtcdConfig::DOWNLOAD.member(Download::DELIVERY)));
     });
     delivery.ok()
@@ -81,7 +81,10 @@ pub(crate) fn read_archives(download: &Download, diagnostics: &mut Problems) -> 
             // An archive that was named by mistake has very long lines.
             let line: String = line.chars().take(200).collect();
             let line = host::shown(&line);
-            format!("\"{line}\" is not a valid line of a checksum file. Use the format of sha256sum: the SHA-256, then the file name.")
+            format!(
+                "\"{line}\" is not a valid line of a checksum file. Use the format of sha256sum: \
+                 the SHA-256, then the file name."
+            )
         })
     });
     archives.unwrap_or_else(|why| {

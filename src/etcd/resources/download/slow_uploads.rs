@@ -21,10 +21,7 @@ pub(crate) struct SlowUploads {
 
 impl SlowUploads {
     pub(crate) fn silent() -> Self {
-        Self {
-            is_reported: true.into(),
-            ..Self::default()
-        }
+        Self { is_reported: true.into(), ..Self::default() }
     }
 
     /// Records how long an upload took.
@@ -41,11 +38,13 @@ impl SlowUploads {
             && !self.is_reported.swap(true, Ordering::Relaxed)
         {
             let cause = format!(
-                "Uploading an archive took {} s. By default, every host receives its own copy from this machine.",
+                "Uploading an archive took {} s. By default, every host receives its own copy \
+                 from this machine.",
                 elapsed.as_secs()
             );
             problems.warning(Path::NONE, "Uploads to the hosts are slow", cause).hint(
-                "In the provider's download block, set delivery = \"relay\" to upload each archive once and let the hosts share it, or \"direct\" to let them download it.",
+                "In the provider's download block, set delivery = \"relay\" to upload each \
+                 archive once and let the hosts share it, or \"direct\" to let them download it.",
             );
         }
         problems
@@ -63,10 +62,7 @@ mod tests {
         assert_eq!(uploads.warn().0, []);
         uploads.record(Duration::from_secs(45));
         let warnings = uploads.warn().0;
-        assert!(
-            warnings.len() == 1 && warnings[0].cause.contains("45 s"),
-            "{warnings:?}"
-        );
+        assert!(warnings.len() == 1 && warnings[0].cause.contains("45 s"), "{warnings:?}");
         assert_eq!(uploads.warn().0, []);
         let silent = SlowUploads::silent();
         silent.record(Duration::from_secs(45));

@@ -24,19 +24,16 @@ impl Source {
         if mirror.starts_with("https://") || mirror.starts_with("http://") {
             Self::Mirror(mirror.trim_end_matches('/').to_owned())
         } else {
-            Self::Directory(PathBuf::from(
-                mirror.strip_prefix("file://").unwrap_or(mirror),
-            ))
+            Self::Directory(PathBuf::from(mirror.strip_prefix("file://").unwrap_or(mirror)))
         }
     }
 
     /// Rejects a source whose archives and checksums an attacker could replace in transit.
     pub(super) fn check_transport(&self, release: &Release) -> Result<(), Error> {
         match self {
-            Self::Mirror(base) if base.starts_with("http://") => Err(Error::Unverified {
-                file: release.file_name(),
-                place: self.url(release),
-            }),
+            Self::Mirror(base) if base.starts_with("http://") => {
+                Err(Error::Unverified { file: release.file_name(), place: self.url(release) })
+            }
             _ => Ok(()),
         }
     }
@@ -51,11 +48,7 @@ impl Source {
     pub(super) fn checksum_url(&self, release: &Release) -> String {
         match self {
             Self::Mirror(base) => format!("{base}/{}", release.mirror_checksum_path()),
-            _ => format!(
-                "{}/{}",
-                release.upstream_folder(),
-                release.checksum_file_name()
-            ),
+            _ => format!("{}/{}", release.upstream_folder(), release.checksum_file_name()),
         }
     }
 }
@@ -88,10 +81,9 @@ pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, 
         let text = match send_request(client, Method::GET, url).await {
             Ok(response) => match http::beginning(response, TEXT_MIB << 20).await {
                 (text, End::Whole) => Ok(planner::text::decode(text)),
-                (_, End::Cut) => Err(Error::TooLarge {
-                    place: url.to_owned(),
-                    limit_mib: TEXT_MIB,
-                }),
+                (_, End::Cut) => {
+                    Err(Error::TooLarge { place: url.to_owned(), limit_mib: TEXT_MIB })
+                }
                 (_, End::Broken(error)) => Err(failed(url, error)),
             },
             Err(error) => Err(error),
@@ -104,10 +96,7 @@ pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, 
 }
 
 pub(super) fn failed(url: &str, source: reqwest::Error) -> Error {
-    Error::Fetch {
-        place: url.to_owned(),
-        source,
-    }
+    Error::Fetch { place: url.to_owned(), source }
 }
 
 /// Sends one request, and returns the response with its body unread.
@@ -120,12 +109,7 @@ pub(super) async fn send_request(
     let response = request.send().await.map_err(|error| failed(url, error))?;
     match response.status() {
         status if status.is_success() => Ok(response),
-        StatusCode::NOT_FOUND => Err(Error::NoSuchRelease {
-            place: url.to_owned(),
-        }),
-        status => Err(Error::Status {
-            place: url.to_owned(),
-            status: status.as_u16(),
-        }),
+        StatusCode::NOT_FOUND => Err(Error::NoSuchRelease { place: url.to_owned() }),
+        status => Err(Error::Status { place: url.to_owned(), status: status.as_u16() }),
     }
 }

@@ -42,49 +42,31 @@ fn sha256() -> String {
 async fn takes_an_archive_from_a_directory_and_checks_it() {
     let (_directory, downloads) =
         mirror(&format!("{}  etcd-v3.5.35-linux-amd64.tar.gz\n", sha256()));
-    let archive = downloads
-        .archive(&release(), None)
-        .await
-        .expect("an archive");
+    let archive = downloads.archive(&release(), None).await.expect("an archive");
     assert_eq!(archive.sha256, sha256());
 }
 
 #[tokio::test]
 async fn rejects_a_checksum_mismatch_and_names_the_checksum_source() {
     let (_directory, downloads) = mirror(&format!("{SHA256}  etcd-v3.5.35-linux-amd64.tar.gz\n"));
-    let error = downloads
-        .archive(&release(), None)
-        .await
-        .expect_err("other bytes");
+    let error = downloads.archive(&release(), None).await.expect_err("other bytes");
     let text = error.to_string();
-    assert!(
-        text.contains(SHA256) && text.contains("the release's checksum file"),
-        "{text}"
-    );
+    assert!(text.contains(SHA256) && text.contains("the release's checksum file"), "{text}");
 }
 
 #[tokio::test]
 async fn names_the_path_of_a_missing_release() {
     let (_directory, downloads) = mirror("");
-    let other = Release {
-        version: semver::Version::new(3, 5, 99),
-        ..release()
-    };
-    let error = downloads
-        .offers(&other, None)
-        .await
-        .expect_err("no such release");
-    assert!(
-        error
-            .to_string()
-            .contains("etcd/v3.5.99/etcd-v3.5.99-linux-amd64.tar.gz")
-    );
+    let other = Release { version: semver::Version::new(3, 5, 99), ..release() };
+    let error = downloads.offers(&other, None).await.expect_err("no such release");
+    assert!(error.to_string().contains("etcd/v3.5.99/etcd-v3.5.99-linux-amd64.tar.gz"));
 }
 
 /// The requested paths, each prefixed with its method.
 type Requests = Arc<Shared<Vec<String>>>;
 
-/// A web server that serves a status and a body for each path. The last number truncates the body by that many bytes.
+/// A web server that serves a status and a body for each path. The last number truncates the body
+/// by that many bytes.
 fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
@@ -94,10 +76,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
         for mut stream in listener.incoming().flatten() {
             let mut lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
             let first = lines.next().and_then(Result::ok).unwrap_or_default();
-            while lines
-                .next()
-                .is_some_and(|line| line.is_ok_and(|line| !line.is_empty()))
-            {}
+            while lines.next().is_some_and(|line| line.is_ok_and(|line| !line.is_empty())) {}
             let request = first.trim_end_matches(" HTTP/1.1").to_owned();
             let (method, path) = request.split_once(' ').unwrap_or_default();
             let missing = (String::new(), 404, Vec::new(), 0);
@@ -107,11 +86,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
                 "HTTP/1.1 {status} Said\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
                 body.len()
             );
-            let body = if method == "HEAD" {
-                &[]
-            } else {
-                &body[..body.len() - short]
-            };
+            let body = if method == "HEAD" { &[] } else { &body[..body.len() - short] };
             held(&noted).push(request.clone());
             // Clients may disconnect at any time.
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
@@ -132,10 +107,7 @@ fn release_of(status: u16, short: usize) -> Vec<(String, u16, Vec<u8>, usize)> {
 }
 
 fn expected() -> ExpectedChecksum {
-    ExpectedChecksum {
-        sha256: sha256(),
-        origin: "the table",
-    }
+    ExpectedChecksum { sha256: sha256(), origin: "the table" }
 }
 
 fn by_http(url: &str, cache: &Path) -> Downloads {
@@ -144,10 +116,7 @@ fn by_http(url: &str, cache: &Path) -> Downloads {
 
 fn archive_requests(requests: &Requests) -> usize {
     let requests = held(requests);
-    requests
-        .iter()
-        .filter(|request| request.ends_with(ARCHIVE))
-        .count()
+    requests.iter().filter(|request| request.ends_with(ARCHIVE)).count()
 }
 
 #[tokio::test]
@@ -201,10 +170,7 @@ async fn reports_mirror_failures_and_leaves_no_files() {
     let (_directory, downloads) = mirror(&format!("{SHA256}  other\n"));
     let error = downloads.archive(&release(), None).await;
     let text = error.expect_err("no checksum").to_string();
-    assert!(
-        text.contains(&format!("has no line for {ARCHIVE}")),
-        "{text}"
-    );
+    assert!(text.contains(&format!("has no line for {ARCHIVE}")), "{text}");
 }
 
 #[tokio::test]
@@ -239,17 +205,11 @@ async fn waits_for_a_download_by_another_process() {
 async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     let (url, requests) = server(release_of(200, 0));
     let cache = tempfile::tempdir().expect("a temporary directory");
-    let known = ExpectedChecksum {
-        sha256: SHA256.to_owned(),
-        origin: "the table",
-    };
+    let known = ExpectedChecksum { sha256: SHA256.to_owned(), origin: "the table" };
     let downloads = by_http(&url, cache.path());
     let error = downloads.archive(&release(), Some(&known)).await;
     let text = error.expect_err("a poisoned archive").to_string();
-    assert!(
-        text.contains(SHA256) && text.contains("the table"),
-        "{text}"
-    );
+    assert!(text.contains(SHA256) && text.contains("the table"), "{text}");
     // No other source has its checksum, and an attacker on the network could replace both files.
     let requests = || held(&requests).len();
     let before = requests();

@@ -47,8 +47,8 @@ pub(super) fn check(config: &Config) -> Problems {
         problems.error(
             Config::RETENTION.member(RetentionConfig::DELETE_VERSIONS),
             "Missing retention.node",
-            "No host would delete backups from the bucket, so delete_versions would have no effect. \
-             Set node to the key of the node whose host deletes them.",
+            "No host would delete backups from the bucket, so delete_versions would have no \
+             effect. Set node to the key of the node whose host deletes them.",
         );
     }
     if let Some(schedule) = config.schedule.known() {
@@ -61,19 +61,15 @@ pub(super) fn check(config: &Config) -> Problems {
     // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown();
     if is_known && cluster.is_null() == issuer.is_null() {
-        let detail = "Set exactly one of cluster, such as etcd_cluster.k8s.cluster, and issuer, such as \
-             etcd_step_ca.main.issuer.";
-        problems.error(
-            Config::CLUSTER,
-            "Exactly one of cluster and issuer is required",
-            detail,
-        );
+        let detail = "Set exactly one of cluster, such as etcd_cluster.k8s.cluster, and issuer, \
+                      such as etcd_step_ca.main.issuer.";
+        problems.error(Config::CLUSTER, "Exactly one of cluster and issuer is required", detail);
     }
     let has_passphrase = config.storage.passphrase.known().is_some();
     if (has_passphrase || has_any(&secrets(config))) && config.secrets_version.is_null() {
-        let detail = "Write-only attributes are not stored in the state, so the provider cannot detect \
-             changes to them. Set secrets_version = 1, and increase it whenever one of them \
-             changes.";
+        let detail = "Write-only attributes are not stored in the state, so the provider cannot \
+                      detect changes to them. Set secrets_version = 1, and increase it whenever \
+                      one of them changes.";
         problems.error(Config::SECRETS_VERSION, "Missing secrets_version", detail);
     }
     problems
@@ -95,8 +91,16 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
         && config.proxy.is_wholly_known();
     let secrets = secrets(config);
     if is_known && config.secrets_version.known().is_some() && !has_any(&secrets) {
-        problems.error(Config::SECRETS_VERSION, "secrets_version is set, but there are no secrets", "No write-only attribute has a value. Nothing was changed.").hint("Remove \
-             secrets_version, or set the secrets. Ephemeral variables need a value in every plan and apply.");
+        problems
+            .error(
+                Config::SECRETS_VERSION,
+                "secrets_version is set, but there are no secrets",
+                "No write-only attribute has a value. Nothing was changed.",
+            )
+            .hint(
+                "Remove secrets_version, or set the secrets. Ephemeral variables need a value in \
+                 every plan and apply.",
+            );
     }
     if let Some(proxy) = secrets.proxy.as_ref().filter(|_| is_known)
         && store::check_proxy(proxy).is_err()
@@ -104,8 +108,8 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
         problems.error(
             Config::PROXY,
             "Invalid proxy URL",
-            "proxy.url must have the form http://[user:password@]host:port, or the same with https. \
-             Percent-encode special characters in the password.",
+            "proxy.url must have the form http://[user:password@]host:port, or the same with \
+             https. Percent-encode special characters in the password.",
         );
     }
     let (rehearsal, recipients) = (config.rehearsal.known(), storage.keys.recipients.to_vec());
@@ -126,8 +130,8 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
                 format!("{cause} Nothing was changed."),
             )
             .hint(
-                "Set it to the age private key of one of the recipients, as in \
-                 identity = file(\"identity.txt\").",
+                "Set it to the age private key of one of the recipients, as in identity = \
+                 file(\"identity.txt\").",
             );
     }
     problems
@@ -150,13 +154,7 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
         proxy,
     } = secrets;
     let keys = [writing, deleting, reading, kms_writing, kms_reading];
-    let texts = [
-        identity,
-        passphrase,
-        success_url,
-        failure_url,
-        rehearsal_url,
-    ];
+    let texts = [identity, passphrase, success_url, failure_url, rehearsal_url];
     proxy.is_some()
         || keys.iter().any(|key| key.is_some())
         || texts.iter().any(|text| text.is_some())
@@ -216,16 +214,11 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             problems.leave_out(&[Common::NODES]);
         }
         diagnostics.extend(problems);
-        desired.filter(|_| !is_invalid).map(|desired| Desired {
-            record: record_of(config),
-            ..desired
-        })
+        desired
+            .filter(|_| !is_invalid)
+            .map(|desired| Desired { record: record_of(config), ..desired })
     });
-    Read {
-        nodes: nodes.clone(),
-        issuer: None,
-        desired,
-    }
+    Read { nodes: nodes.clone(), issuer: None, desired }
 }
 
 /// The record for an import: the arguments and blocks. It contains no secrets, because no state

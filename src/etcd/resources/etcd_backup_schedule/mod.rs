@@ -72,10 +72,7 @@ impl Kind for EtcdBackupSchedule {
         let records = [record_file(&desired.name), progress_file(&desired.name)];
         let files = observed_paths(desired, key)
             .into_iter()
-            .map(|path| FileQuery {
-                content: records.contains(&path),
-                path,
-            });
+            .map(|path| FileQuery { content: records.contains(&path), path });
         ObserveRequest {
             files: files.collect(),
             units: timers(desired, key),
@@ -100,13 +97,8 @@ impl Kind for EtcdBackupSchedule {
         if configured.nodes.keys().any(needs_other_paths) {
             let request = |key: &_| Self::request(configured, key, stage);
             // The refresh has reported hosts that cannot be reached.
-            let facts = probe(
-                &target.hosts,
-                &configured.owner(),
-                request,
-                &mut Problems::new(),
-            )
-            .await;
+            let facts =
+                probe(&target.hosts, &configured.owner(), request, &mut Problems::new()).await;
             view.answers = Observed::of(facts);
         }
     }

@@ -85,9 +85,7 @@ async fn secrets(job: &Job<'_, EtcdBackupSchedule>, key: &NodeKey) -> Result<Ite
     }
     // Only one host gets the key that can delete, which limits what an attacker on another host can
     // do.
-    secrets.deleting = secrets
-        .deleting
-        .filter(|_| job.desired.cleaner.as_ref() == Some(key));
+    secrets.deleting = secrets.deleting.filter(|_| job.desired.cleaner.as_ref() == Some(key));
     // The same applies to the keys that can read and decrypt.
     let rehearses = job.desired.rehearsal.as_ref();
     if rehearses.is_none_or(|(node, _)| node != key) {
@@ -102,9 +100,7 @@ async fn secrets(job: &Job<'_, EtcdBackupSchedule>, key: &NodeKey) -> Result<Ite
         content: serde_json::to_vec(&secrets).expect("secrets serialize to JSON"),
         ..File::default()
     };
-    Ok(Item {
-        item: Some(item::Item::File(file)),
-    })
+    Ok(Item { item: Some(item::Item::File(file)) })
 }
 
 /// Starts the service of a timer and waits for its result.
@@ -114,14 +110,7 @@ pub(super) async fn run(
     service: &str,
 ) -> Result<Ensure, HostError> {
     let owner = job.desired.owner();
-    control_within(
-        &job.target.hosts,
-        key,
-        &owner,
-        service,
-        Verb::Start,
-        Some(BACKUP_TIMEOUT),
-    )
-    .await?;
+    control_within(&job.target.hosts, key, &owner, service, Verb::Start, Some(BACKUP_TIMEOUT))
+        .await?;
     Ok(Ensure::Updated)
 }

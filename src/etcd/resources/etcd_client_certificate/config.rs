@@ -14,7 +14,8 @@ use crate::{
     x509::root_certificate,
 };
 
-/// Reserves the files of a planned creation. The hosts cannot detect a conflict between two creations in the same plan.
+/// Reserves the files of a planned creation. The hosts cannot detect a conflict between two
+/// creations in the same plan.
 pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
     let mut conflicts = Vec::new();
     for (attribute, path) in planned.paths() {
@@ -25,9 +26,15 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
             // The same address can lead to different machines.
             let route = format!("{} {:?} {:?}", node.host, node.port, node.ssh_profile);
             if !context.names.take(When::Planned, path, [route.as_str()]) {
-                let error = Problem::error(format!("Two certificates use {path} on {}", node.host), "Another new etcd_client_certificate in this configuration has the same path on this host. The default \
-                     paths contain only the cluster's name.").with_hint("Give each certificate on a host its own ca_file, \
-                     certificate_file and key_file.");
+                let error = Problem::error(
+                    format!("Two certificates use {path} on {}", node.host),
+                    "Another new etcd_client_certificate in this configuration has the same path \
+                     on this host. The default paths contain only the cluster's name.",
+                )
+                .with_hint(
+                    "Give each certificate on a host its own ca_file, certificate_file and \
+                     key_file.",
+                );
                 conflicts.push(error.at(attribute));
             }
         }
@@ -47,11 +54,8 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
     let is_known = !nodes.is_unknown && config.unknown_inputs().is_empty();
     let known = match (&issuer, is_known) {
         (Some(issuer), true) => cluster_handle::identify(cluster, diagnostics).map(|cluster| {
-            let cluster = Cluster {
-                name: cluster.name,
-                id: cluster.id,
-                client_name: cluster.client_name,
-            };
+            let cluster =
+                Cluster { name: cluster.name, id: cluster.id, client_name: cluster.client_name };
             (cluster, issuer)
         }),
         _ => None,
@@ -74,11 +78,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             ..desired
         })
     });
-    Read {
-        nodes,
-        issuer,
-        desired,
-    }
+    Read { nodes, issuer, desired }
 }
 
 /// Checks that a creation has the password that an external CA needs.
@@ -86,8 +86,7 @@ pub(super) fn check_password(desired: &Desired, config: &Config) -> Problems {
     if !desired.issuer.is_external() || !config.issuer_password.is_null() {
         return Problems::new();
     }
-    let detail = "The cluster uses an external step-ca. Set issuer_password to the password of its provisioner.";
-    Problem::error("issuer_password is required", detail)
-        .at(Config::ISSUER_PASSWORD)
-        .into()
+    let detail = "The cluster uses an external step-ca. Set issuer_password to the password of \
+                  its provisioner.";
+    Problem::error("issuer_password is required", detail).at(Config::ISSUER_PASSWORD).into()
 }

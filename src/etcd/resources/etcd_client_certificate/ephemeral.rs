@@ -21,14 +21,19 @@ use crate::{
 
 pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
 
-/// Issues a short-lived client certificate for use by other providers and provisioners in the same run. Neither the
-/// certificate nor its private key is stored in the state or the plan, and the certificate cannot be renewed.
+/// Issues a short-lived client certificate for use by other providers and provisioners in the same
+/// run. Neither the certificate nor its private key is stored in the state or the plan, and the
+/// certificate cannot be renewed.
 ///
-/// ~> **Note:** Every plan and every apply requests a new certificate, so the CA's active node must be reachable
-/// over SSH.
+/// ~> **Note:** Every plan and every apply requests a new certificate, so the CA's active node must
+/// be reachable over SSH.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
-    #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
+    #[tf(
+        description = format!(
+            "The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"
+        )
+    )]
     cluster: Attr<WithoutSsh>,
     #[tf(optional, description = common_name::DESCRIPTION)]
     common_name: Attr<String>,
@@ -46,16 +51,15 @@ pub(crate) struct Config {
     root_certificate: Attr<String>,
 }
 
-/// Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the certificate.
+/// Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the
+/// certificate.
 #[derive(Clone, Debug, PartialEq)]
 struct WithoutSsh(ClusterHandle);
 
 impl Data for WithoutSsh {
     fn ty() -> Type {
         let mut handle = ClusterHandle::block();
-        handle
-            .attributes
-            .retain(|one| one.name != ClusterHandle::SSH.as_str());
+        handle.attributes.retain(|one| one.name != ClusterHandle::SSH.as_str());
         handle.object()
     }
 
@@ -103,17 +107,11 @@ impl EphemeralCertificate {
         let mut diagnostics = Problems::new();
         let given = &config.cluster.cloned().map(|handle| handle.0).into();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
-            Some((
-                cluster,
-                cluster_handle::read_issuer(given, &mut diagnostics)?,
-            ))
+            Some((cluster, cluster_handle::read_issuer(given, &mut diagnostics)?))
         });
         let (cluster, handle) = read.ok_or(diagnostics)?;
         let failed = |why: &str, hint: &str| {
-            let summary = format!(
-                "Cannot issue a client certificate for cluster {}",
-                cluster.name
-            );
+            let summary = format!("Cannot issue a client certificate for cluster {}", cluster.name);
             Problem::error(summary, diagnostics::sentence(why))
                 .with_hint(diagnostics::sentence(hint))
                 .at(Config::CLUSTER)
@@ -131,27 +129,20 @@ impl EphemeralCertificate {
             common_name: name,
             dns_names: vec![cluster.client_name.clone()],
             lifetime_seconds: lifetime_s(&config.lifetime)?,
-            consumer: Some(Consumer {
-                name: cluster.name.to_string(),
-                ..Consumer::default()
-            }),
+            consumer: Some(Consumer { name: cluster.name.to_string(), ..Consumer::default() }),
             is_short_lived: true,
             ..SignRequest::default()
         };
         let ca = Hosts::known(&ready(&self.0.get())?, &handle.nodes)?;
-        let signed = issuance::sign(&ca, &issuer.name, request)
-            .await
-            .map_err(|error| {
-                let first = "If this run is meant to repair the CA, first apply with -target set to the \
-                     CA.";
-                failed(&error.line(), format!("{} {first}", error.hint()).trim())
-            })?;
+        let signed = issuance::sign(&ca, &issuer.name, request).await.map_err(|error| {
+            let first =
+                "If this run is meant to repair the CA, first apply with -target set to the CA.";
+            failed(&error.line(), format!("{} {first}", error.hint()).trim())
+        })?;
         let fingerprint = issuer.fingerprint.as_deref().unwrap_or_default();
         let root = root_certificate::find(&signed.root_pem, fingerprint).ok_or_else(|| {
-            let why = format!(
-                "CA {} no longer has the root certificate {fingerprint}",
-                issuer.name
-            );
+            let why =
+                format!("CA {} no longer has the root certificate {fingerprint}", issuer.name);
             failed(&why, "restore the CA from its backup.")
         })?;
         config.certificate = signed.chain_pem.into();
@@ -167,9 +158,7 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
     let mut params = CertificateParams::new([dns_name.to_owned()])?;
     params.distinguished_name = DistinguishedName::new();
     if !common_name.is_empty() {
-        params
-            .distinguished_name
-            .push(DnType::CommonName, common_name);
+        params.distinguished_name.push(DnType::CommonName, common_name);
     }
     let request = params.serialize_request(&key)?.pem()?;
     Ok((key, request))
@@ -178,14 +167,10 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
 fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Problems> {
     let given = lifetime.as_deref().unwrap_or("1h");
     let seconds = duration::milliseconds(given).and_then(|ms| u32::try_from(ms / 1000).ok());
-    seconds
-        .filter(|seconds| (60..=24 * 3600).contains(seconds))
-        .ok_or_else(|| {
-            let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
-            Problem::error("Invalid lifetime", detail)
-                .at(Config::LIFETIME)
-                .into()
-        })
+    seconds.filter(|seconds| (60..=24 * 3600).contains(seconds)).ok_or_else(|| {
+        let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
+        Problem::error("Invalid lifetime", detail).at(Config::LIFETIME).into()
+    })
 }
 
 #[cfg(test)]
@@ -203,10 +188,9 @@ mod tests {
 
     #[test]
     fn the_cluster_is_returned_with_the_attributes_of_its_type() {
-        let (Type::Object(ty), Value::Map(value)) = (
-            WithoutSsh::ty(),
-            WithoutSsh(ClusterHandle::default()).encode(),
-        ) else {
+        let (Type::Object(ty), Value::Map(value)) =
+            (WithoutSsh::ty(), WithoutSsh(ClusterHandle::default()).encode())
+        else {
             panic!("a handle is an object");
         };
         assert!(ty.members.keys().eq(value.keys()), "{value:?}");

@@ -54,10 +54,7 @@ impl Kind for EtcdClientCertificate {
     fn check(values: &Config, _archives: &Archives) -> Problems {
         let config = values;
         let mut diagnostics = config.check_cluster();
-        diagnostics.extend(revocation::check_cluster(
-            &config.revoke_on_destroy,
-            &config.cluster,
-        ));
+        diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
         diagnostics
     }
 
@@ -75,18 +72,14 @@ impl Kind for EtcdClientCertificate {
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
         let issuer = desired.issuer.file_path();
-        let files = observed_paths(desired).into_iter().map(|path| FileQuery {
-            content: path == issuer,
-            path,
-        });
+        let files = observed_paths(desired)
+            .into_iter()
+            .map(|path| FileQuery { content: path == issuer, path });
         let issuer = &desired.issuer;
         ObserveRequest {
             files: files.collect(),
             certificates: vec![
-                CertificateQuery {
-                    path: desired.ca_file.clone(),
-                    ..CertificateQuery::default()
-                },
+                CertificateQuery { path: desired.ca_file.clone(), ..CertificateQuery::default() },
                 CertificateQuery {
                     path: desired.certificate_file.clone(),
                     key_path: desired.key_file.clone(),
@@ -115,10 +108,7 @@ impl Kind for EtcdClientCertificate {
     }
 
     async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
-        let desired = &Desired {
-            replaced: renewing(&job.view).replaced,
-            ..job.desired.clone()
-        };
+        let desired = &Desired { replaced: renewing(&job.view).replaced, ..job.desired.clone() };
         let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
         let (steps, _) = plan(desired, &job.view.observed);
         let mut ran = run_steps::<Self>(Job { desired, ..job }, limits).await;
@@ -126,16 +116,12 @@ impl Kind for EtcdClientCertificate {
             Ok(()) => true,
             // An unreachable host does not delay the others. Only hosts that this apply changed are
             // reloaded, so repeated failing applies do not reload them again.
-            Err(Error::Observe(_)) => steps.contains(&Step::Install {
-                node: (*key).clone(),
-            }),
+            Err(Error::Observe(_)) => steps.contains(&Step::Install { node: (*key).clone() }),
             Err(_) => false,
         };
         if reloads {
             let due = hosts.keys().filter(is_due).collect();
-            let reloaded = work::reload(hosts, desired, due)
-                .await
-                .map_err(Error::Observe);
+            let reloaded = work::reload(hosts, desired, due).await.map_err(Error::Observe);
             ran.result = reloaded.and(ran.result);
         }
         ran
@@ -151,13 +137,8 @@ impl Kind for EtcdClientCertificate {
         _target: &Target<Desired>,
         state: &Config,
     ) -> Result<Problems, Problems> {
-        revocation::revoke(
-            context,
-            &state.revoke_on_destroy,
-            &state.cluster,
-            &state.common.id,
-        )
-        .await
+        revocation::revoke(context, &state.revoke_on_destroy, &state.cluster, &state.common.id)
+            .await
     }
 
     fn after_failed_removal(state: &Config) -> Problems {

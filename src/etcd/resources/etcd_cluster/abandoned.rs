@@ -1,5 +1,5 @@
-//! Clusters whose creation failed. They are in no state, so no destroy reaches them, and they would block the removal
-//! of their CA.
+//! Clusters whose creation failed. They are in no state, so no destroy reaches them, and they would
+//! block the removal of their CA.
 
 use std::sync::Arc;
 
@@ -30,7 +30,8 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Config, Ta
     Some((state, target))
 }
 
-/// Whether a cluster's creation is unfinished and never reached quorum, so that it does not need the CA.
+/// Whether a cluster's creation is unfinished and never reached quorum, so that it does not need
+/// the CA.
 pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
     let Some((state, target)) = registered(context, consumer) else {
         return false;
@@ -49,22 +50,21 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
     etcd_cluster::has_left(&ClusterState::new(&target.desired, &Observed::of(facts)))
 }
 
-/// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if another state may own it,
-/// an apply is in progress, or a host is unreachable.
+/// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if
+/// another state may own it, an apply is in progress, or a host is unreachable.
 pub(crate) async fn remove_unfinished(
     context: &Arc<Context>,
     ca: &Hosts,
     consumer: &Consumer,
 ) -> Option<Problems> {
     let (mut state, target) = registered(context, consumer)?;
-    // Members that are down may have had quorum without recording it, so their data is only ever moved aside.
+    // Members that are down may have had quorum without recording it, so their data is only ever
+    // moved aside.
     state.common.delete_data = false.into();
     let Target { hosts, desired, .. } = &target;
     let observed = abandoned(hosts, desired, &state).await?;
     let owner = names::owner(&desired.name);
-    let (locked, _) = session::lock_reached(hosts, &owner, &observed.hosts)
-        .await
-        .ok()?;
+    let (locked, _) = session::lock_reached(hosts, &owner, &observed.hosts).await.ok()?;
     // An apply that held the lock may have completed the cluster meanwhile.
     if abandoned(hosts, desired, &state).await.is_none() {
         locked.release().await;
@@ -75,12 +75,18 @@ pub(crate) async fn remove_unfinished(
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);
-        diagnostics.warning(Path::NONE, format!("Cluster {} was also removed", desired.name), "Its creation had failed after the CA issued its certificates, so it was not recorded in any state.");
+        diagnostics.warning(
+            Path::NONE,
+            format!("Cluster {} was also removed", desired.name),
+            "Its creation had failed after the CA issued its certificates, so it was not recorded \
+             in any state.",
+        );
     }
     Some(diagnostics)
 }
 
-/// The observed state of a cluster, if all hosts responded and its creation is unfinished and never reached quorum.
+/// The observed state of a cluster, if all hosts responded and its creation is unfinished and never
+/// reached quorum.
 async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Config) -> Option<Observed> {
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(hosts, desired, limit, false).await;

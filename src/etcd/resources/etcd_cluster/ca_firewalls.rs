@@ -13,7 +13,8 @@ use crate::{
 /// The result only improves a hint, and the CA's hosts may be down.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Adds the firewalls to the facts of each host that cannot reach the CA. Contacts the CA only if there is such a host.
+/// Adds the firewalls to the facts of each host that cannot reach the CA. Contacts the CA only if
+/// there is such a host.
 pub(super) async fn add(ca: &Hosts, facts: &mut Facts) {
     let mut known = facts.values().filter_map(Fact::known);
     if known.all(|host| host.ca_error.is_empty()) {

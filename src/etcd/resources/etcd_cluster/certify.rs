@@ -27,7 +27,8 @@ pub(super) async fn registered(
     ca: &Hosts,
     desired: &Desired,
 ) -> Result<Option<Registered>, String> {
-    // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same name.
+    // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same
+    // name.
     if desired.issuer.is_external() && !desired.issuer.urls.is_empty() {
         return Ok(None);
     }
@@ -40,10 +41,7 @@ pub(super) async fn registered(
             port: desired.issuer.port.into(),
             ..CaQuery::default()
         };
-        let request = ObserveRequest {
-            cas: vec![query],
-            ..ObserveRequest::default()
-        };
+        let request = ObserveRequest { cas: vec![query], ..ObserveRequest::default() };
         let fact = match tokio::time::timeout(OBSERVE_TIMEOUT, ca.observe(key, request)).await {
             Ok(Ok(response)) => response.cas.into_iter().next().unwrap_or_default(),
             Ok(Err(error)) => {
@@ -51,10 +49,7 @@ pub(super) async fn registered(
                 continue;
             }
             Err(_) => {
-                why = format!(
-                    "{host} did not respond within {} s",
-                    OBSERVE_TIMEOUT.as_secs()
-                );
+                why = format!("{host} did not respond within {} s", OBSERVE_TIMEOUT.as_secs());
                 continue;
             }
         };
@@ -72,7 +67,8 @@ pub(super) async fn registered(
     Err(why)
 }
 
-/// The certificate request of a member for `role`. `sources` are the source addresses of its connections to its peers.
+/// The certificate request of a member for `role`. `sources` are the source addresses of its
+/// connections to its peers.
 pub(super) fn order<'a>(
     desired: &'a Desired,
     key: &NodeKey,
@@ -107,51 +103,59 @@ fn consumer(desired: &Desired) -> Consumer {
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
 pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
-    let requests = ca.keys().map(|key| {
-        let request = EnterConsumerRequest {
-            ca_directory: desired.issuer.directory.clone(),
-            consumer: Some(consumer(desired)),
-        };
-        ca.call(key, "EnterConsumer", |mut client| async move {
-            client.enter_consumer(request).await
-        })
-    });
+    let requests =
+        ca.keys().map(|key| {
+            let request = EnterConsumerRequest {
+                ca_directory: desired.issuer.directory.clone(),
+                consumer: Some(consumer(desired)),
+            };
+            ca.call(key, "EnterConsumer", |mut client| async move {
+                client.enter_consumer(request).await
+            })
+        });
     let answers = join_with_grace(requests, Result::is_ok, STANDBY_GRACE).await;
     let mut diagnostics = Problems::new();
     if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
-        diagnostics.warning(Path::NONE, format!(
-                "The CA {} may not have registered {}",
-                desired.issuer.name, desired.name
-            ), format!("{} The certificates are valid and will still renew, but the CA could be destroyed while this \
-                 cluster depends on it.", sentence(&error.line()))).hint("When the CA is reachable, change the cluster's renew_trigger \
-                 and apply.");
+        diagnostics
+            .warning(
+                Path::NONE,
+                format!("The CA {} may not have registered {}", desired.issuer.name, desired.name),
+                format!(
+                    "{} The certificates are valid and will still renew, but the CA could be \
+                     destroyed while this cluster depends on it.",
+                    sentence(&error.line())
+                ),
+            )
+            .hint("When the CA is reachable, change the cluster's renew_trigger and apply.");
     }
     diagnostics
 }
 
 /// Removes the cluster from the CA's register. A failure is a warning.
 pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
-    let requests = ca.keys().map(|key| {
-        let request = ForgetConsumerRequest {
-            ca_directory: desired.issuer.directory.clone(),
-            consumer: Some(consumer(desired)),
-        };
-        ca.call(key, "ForgetConsumer", |mut client| async move {
-            client.forget_consumer(request).await
-        })
-    });
+    let requests =
+        ca.keys().map(|key| {
+            let request = ForgetConsumerRequest {
+                ca_directory: desired.issuer.directory.clone(),
+                consumer: Some(consumer(desired)),
+            };
+            ca.call(key, "ForgetConsumer", |mut client| async move {
+                client.forget_consumer(request).await
+            })
+        });
     let answers = join_all(requests).await;
     let mut diagnostics = Problems::new();
     for error in answers.into_iter().filter_map(Result::err) {
-        diagnostics.warning(Path::NONE, format!(
-                "The CA {} still lists {} as a consumer",
-                desired.issuer.name, desired.name
-            ), format!(
-                "{} Before you create another cluster with this name under this CA, remove the name from \
-                 {}/consumers.json on the CA host.",
+        diagnostics.warning(
+            Path::NONE,
+            format!("The CA {} still lists {} as a consumer", desired.issuer.name, desired.name),
+            format!(
+                "{} Before you create another cluster with this name under this CA, remove the \
+                 name from {}/consumers.json on the CA host.",
                 sentence(&error.line()),
                 desired.issuer.directory
-            ));
+            ),
+        );
     }
     diagnostics
 }

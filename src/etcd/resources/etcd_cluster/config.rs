@@ -21,16 +21,9 @@ pub(super) fn read(
     diagnostics.extend(of_nodes);
     let issuer = issuer_handle::read(&config.issuer, diagnostics);
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
-        || config
-            .unknown_inputs()
-            .iter()
-            .any(|name| *name != Common::NODES);
+        || config.unknown_inputs().iter().any(|name| *name != Common::NODES);
     if is_unknown {
-        return Read {
-            nodes,
-            issuer,
-            desired: None,
-        };
+        return Read { nodes, issuer, desired: None };
     }
     let roots =
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
@@ -50,11 +43,7 @@ pub(super) fn read(
         problems.leave_out(&[Common::NODES]);
     }
     diagnostics.extend(problems);
-    Read {
-        nodes,
-        issuer,
-        desired,
-    }
+    Read { nodes, issuer, desired }
 }
 
 #[cfg(test)]
@@ -65,10 +54,7 @@ mod tests {
     use super::*;
 
     fn config() -> Config {
-        let node = NodeConfig {
-            host: "10.0.1.11".to_owned(),
-            ..NodeConfig::default()
-        };
+        let node = NodeConfig { host: "10.0.1.11".to_owned(), ..NodeConfig::default() };
         Config {
             issuer: Attr::unknown(),
             common: Common {
@@ -101,9 +87,8 @@ mod tests {
     fn lists_attributes_known_only_after_apply() {
         assert_eq!(config().unknown(), [Config::ISSUER]);
         let mut later = config();
-        later.options.attributes = [("heartbeat_interval_ms", Attr::unknown())]
-            .into_iter()
-            .collect();
+        later.options.attributes =
+            [("heartbeat_interval_ms", Attr::unknown())].into_iter().collect();
         let nodes = Value::object([("1", Value::unknown())]);
         later.common.nodes = Nodes::decode(&nodes, &mut Problems::new());
         later.issuer = Attr::Known(IssuerHandle {
@@ -131,19 +116,18 @@ mod tests {
             assert_eq!(
                 messages(&[(attribute, number("5379.5"))]),
                 [format!(
-                    "{attribute}: The value must be a whole number, but 5379.5 has a fractional part."
+                    "{attribute}: The value must be a whole number, but 5379.5 has a fractional \
+                     part."
                 )]
             );
             assert_eq!(
                 messages(&[(attribute, number("99999999999999999999"))]),
                 [format!(
-                    "{attribute}: The value must be a whole number, but 99999999999999999999 is out of range."
+                    "{attribute}: The value must be a whole number, but 99999999999999999999 is \
+                     out of range."
                 )]
             );
         }
-        assert_eq!(
-            messages(&[("client_port", number("2379.0"))]),
-            Vec::<String>::new()
-        );
+        assert_eq!(messages(&[("client_port", number("2379.0"))]), Vec::<String>::new());
     }
 }

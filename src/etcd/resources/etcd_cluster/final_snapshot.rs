@@ -51,7 +51,8 @@ pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Problems {
         for problem in &mut problems.0 {
             problem.severity = Severity::Error;
             problem.hint.push_str(
-                " Apply that change before the destroy, which reads final_snapshot from the state. Nothing was removed.",
+                " Apply that change before the destroy, which reads final_snapshot from the \
+                 state. Nothing was removed.",
             );
         }
     }
@@ -75,8 +76,9 @@ pub(super) async fn take(target: &Target<Desired>, state: &Config) -> Result<Pro
         Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
             let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
             let mut failed = error.problem(summary);
-            failed.add_line("Nothing was removed. To destroy the cluster without a snapshot, remove the final_snapshot \
-                 block and apply first.",
+            failed.add_line(
+                "Nothing was removed. To destroy the cluster without a snapshot, remove the \
+                 final_snapshot block and apply first.",
             );
             Problems::from(failed)
         })?,
@@ -101,7 +103,5 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> 
     let files = store.list().await.ok()?;
     let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;
     let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
-    Some(format!(
-        "{path} (taken at {taken}; no member could provide a newer one)"
-    ))
+    Some(format!("{path} (taken at {taken}; no member could provide a newer one)"))
 }

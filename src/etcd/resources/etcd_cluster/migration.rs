@@ -1,4 +1,5 @@
-//! Migration by joining: what a plan asks the old members, and the withdrawal from them before a destroy.
+//! Migration by joining: what a plan asks the old members, and the withdrawal from them before a
+//! destroy.
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,13 +36,12 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
 /// Records for the other resources of this run that it removes the old members.
 pub(super) fn note_cutover(context: &Context, desired: &Desired) {
     if desired.change.is_cutover {
-        context
-            .names
-            .take(When::Planned, &cutover(&desired.id), [""]);
+        context.names.take(When::Planned, &cutover(&desired.id), [""]);
     }
 }
 
-/// Whether this run removes the old members of the cluster in another resource's `cluster` argument.
+/// Whether this run removes the old members of the cluster in another resource's `cluster`
+/// argument.
 pub(crate) fn is_cutover_planned(context: &Context, cluster: &ClusterHandle) -> bool {
     let id = cluster.id.known();
     id.is_some_and(|id| context.names.has(When::Planned, &cutover(id)))
@@ -79,16 +79,12 @@ pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Problems {
     diagnostics
         .warning(
             Path::NONE,
-            format!(
-                "Destroying cluster {} rolls its migration back",
-                target.desired.name
-            ),
+            format!("Destroying cluster {} rolls its migration back", target.desired.name),
             "Its members are removed from the member list one at a time, and the old members keep \
              all data.",
         )
         .hint(format!(
-            "Before you apply, make sure that all clients use these endpoints \
-             again:\n  {}",
+            "Before you apply, make sure that all clients use these endpoints again:\n  {}",
             target.desired.migration.endpoints.join(",")
         ));
     diagnostics

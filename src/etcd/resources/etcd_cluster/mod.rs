@@ -90,10 +90,7 @@ impl Kind for EtcdCluster {
 
     fn check_configuration(config: &Config) -> Problems {
         let mut problems = Problems::new();
-        problems.extend_in(
-            Config::RESTORE,
-            config.restore.or_default().source.check_access_keys(),
-        );
+        problems.extend_in(Config::RESTORE, config.restore.or_default().source.check_access_keys());
         problems
     }
 
@@ -169,11 +166,8 @@ impl Kind for EtcdCluster {
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);
         restore_plan::query(stage, view, config, diagnostics).await;
-        let is_forced = view
-            .desired
-            .restore
-            .as_ref()
-            .is_some_and(|restore| restore.source_member().is_some());
+        let is_forced =
+            view.desired.restore.as_ref().is_some_and(|restore| restore.source_member().is_some());
         if view.answers.backup.is_some() && !is_forced {
             restored::note(target.hosts.context(), config);
         }
@@ -194,22 +188,24 @@ impl Kind for EtcdCluster {
     fn failed_creation_hint(desired: &Desired) -> String {
         if desired.issuer.is_external() {
             return format!(
-                "What was created stays on the hosts, and the next apply continues from there. To abandon the \
-                 cluster, run on each host\n  {}",
+                "What was created stays on the hosts, and the next apply continues from there. To \
+                 abandon the cluster, run on each host\n  {}",
                 names::leave_command(&desired.owner(), &desired.id)
             );
         }
         format!(
-            "What was created stays on the hosts, and the next apply continues from there. To abandon the \
-             cluster, destroy its CA if no other cluster uses it, which also removes this unfinished cluster. \
-             Otherwise, run on each host\n  {}\nand remove {} from {}/consumers.json on the CA host.",
+            "What was created stays on the hosts, and the next apply continues from there. To \
+             abandon the cluster, destroy its CA if no other cluster uses it, which also removes \
+             this unfinished cluster. Otherwise, run on each host\n  {}\nand remove {} from \
+             {}/consumers.json on the CA host.",
             names::leave_command(&desired.owner(), &desired.id),
             desired.name,
             desired.issuer.directory
         )
     }
 
-    /// The name may still be registered to a creation that was just removed, and the CA would then refuse to sign.
+    /// The name may still be registered to a creation that was just removed, and the CA would then
+    /// refuse to sign.
     async fn release_registration(target: &Target<Desired>, view: &View, id: &str) {
         let registered = view.answers.registered.as_ref();
         let Some(former) = registered.filter(|known| known.id != id) else {
@@ -247,8 +243,8 @@ impl Kind for EtcdCluster {
         final_snapshot::take(target, state).await
     }
 
-    /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks
-    /// it.
+    /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from
+    /// a backup that lacks it.
     async fn after_change(
         context: &Arc<Context>,
         target: &Target<Desired>,

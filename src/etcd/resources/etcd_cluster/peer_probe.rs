@@ -1,4 +1,5 @@
-//! Tests from every host whether it could reach the members at their new addresses, before any of them moves.
+//! Tests from every host whether it could reach the members at their new addresses, before any of
+//! them moves.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -28,18 +29,14 @@ pub(super) async fn add(hosts: &Hosts, desired: &Desired, facts: &mut Facts) {
     let probes = facts.iter_mut().map(|(key, fact)| async move {
         let Fact::Known(host) = fact else { return };
         let dials = [former_peer_ports(desired), peer_ports(desired, key)].concat();
-        let request = ObserveRequest {
-            dials: dials.clone(),
-            ..ObserveRequest::default()
-        };
+        let request = ObserveRequest { dials: dials.clone(), ..ObserveRequest::default() };
         let response = timeout(TIMEOUT, hosts.observe(key, request)).await;
         let response = response.ok().and_then(Result::ok).unwrap_or_default();
         let failed = dials
             .into_iter()
             .filter(|port| !response.accepted.contains(port) && !response.refused.contains(port));
-        host.cut_off = failed
-            .map(|port| (port, "the probe could not be made".to_owned()))
-            .collect();
+        host.cut_off =
+            failed.map(|port| (port, "the probe could not be made".to_owned())).collect();
         host.cut_off.extend(response.cut_off);
         (host.accepted, host.refused) = (response.accepted, response.refused);
     });
@@ -53,14 +50,8 @@ async fn listen(hosts: &Hosts, desired: &Desired, keys: &[&NodeKey], listen_ms: 
             SocketAddr::from((desired.nodes[*key].address, desired.peer_port)).to_string();
         timeout(
             TIMEOUT,
-            hosts.observe(
-                key,
-                ObserveRequest {
-                    listen_on,
-                    listen_ms,
-                    ..ObserveRequest::default()
-                },
-            ),
+            hosts
+                .observe(key, ObserveRequest { listen_on, listen_ms, ..ObserveRequest::default() }),
         )
     });
     join_all(calls).await;

@@ -61,7 +61,8 @@ pub(super) async fn query(
     }
 }
 
-/// Queries the CA's register before a creation. If the CA does not respond, signing fails too and reports the cause.
+/// Queries the CA's register before a creation. If the CA does not respond, signing fails too and
+/// reports the cause.
 pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
     let (mut answers, mut warnings) = (Answers::default(), Problems::new());
     // A CA that does not exist yet has no consumers.
@@ -74,27 +75,32 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
             warnings = Problems::new();
         }
         if stage == Stage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
-            answers.authorities = authorities::installed(&target.ca, issuer)
-                .await
-                .unwrap_or_default();
+            answers.authorities =
+                authorities::installed(&target.ca, issuer).await.unwrap_or_default();
         }
     }
     (answers, warnings)
 }
 
-/// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is unreachable, because the
-/// issuer may be a placeholder.
+/// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is
+/// unreachable, because the issuer may be a placeholder.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
     let desired = &target.desired;
-    certify::registered(&target.ca, desired)
-        .await
-        .unwrap_or_else(|why| {
-            let warning = Problem::warning(format!("The CA {} is unreachable", desired.issuer.name), format!("{} Until it responds, no certificate can be issued and the apply will fail.", diagnostics::sentence(&why))).with_hint("Check \
-                     that issuer refers to a CA that has been applied, and is not a placeholder such as \
-                     mock_outputs.");
-            diagnostics.push(warning.at(Config::ISSUER));
-            None
-        })
+    certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
+        let warning = Problem::warning(
+            format!("The CA {} is unreachable", desired.issuer.name),
+            format!(
+                "{} Until it responds, no certificate can be issued and the apply will fail.",
+                diagnostics::sentence(&why)
+            ),
+        )
+        .with_hint(
+            "Check that issuer refers to a CA that has been applied, and is not a placeholder \
+             such as mock_outputs.",
+        );
+        diagnostics.push(warning.at(Config::ISSUER));
+        None
+    })
 }
 
 /// Queries the members left by an earlier creation, on the ports that it used.
@@ -116,11 +122,7 @@ async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
 
 /// Observes the directories that the data will move to.
 async fn query_disks(target: &Target<Desired>, view: &mut View) {
-    if view
-        .before
-        .as_ref()
-        .is_some_and(|before| before.disks != target.desired.disks)
-    {
+    if view.before.as_ref().is_some_and(|before| before.disks != target.desired.disks) {
         let (facts, _) = observe::all(&target.hosts, &target.desired, OBSERVE_TIMEOUT, false).await;
         view.answers.disks = Observed::of(facts);
     }
@@ -133,8 +135,8 @@ async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &
     view.observed.hosts.extend(facts);
 }
 
-/// Observes the files that a new `auth-token` names or a new user must read, and that user. For a creation, the user
-/// is part of the main observation.
+/// Observes the files that a new `auth-token` names or a new user must read, and that user. For a
+/// creation, the user is part of the main observation.
 async fn query_access(target: &Target<Desired>, view: &mut View) {
     let files = |desired: &Desired| desired.options.token_files();
     let (before, desired) = (view.before.as_ref(), &target.desired);
@@ -146,8 +148,8 @@ async fn query_access(target: &Target<Desired>, view: &mut View) {
     }
 }
 
-/// Queries the current database sizes when their limit may shrink. The sizes that the refresh stored may date from the
-/// last change.
+/// Queries the current database sizes when their limit may shrink. The sizes that the refresh
+/// stored may date from the last change.
 async fn query_sizes(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
     let before = view.before.as_ref();
@@ -201,16 +203,18 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
     for release in releases {
         let version = &release.version;
         let configured = desired.archives.expected(&release);
-        let Err(error) = context
-            .downloads
-            .offers(&release, configured.as_ref())
-            .await
-        else {
+        let Err(error) = context.downloads.offers(&release, configured.as_ref()).await else {
             if configured.is_none() && context.downloads.trusts_mirror_checksums() {
                 let file = release.file_name();
-                let warning = Problem::warning(format!("Only the mirror's checksum verifies {file}"), "This provider version does not know the SHA-256 of the archive, so it trusts the \
-                         mirror's checksum file.").with_hint(format!("Write a line with the SHA-256 that the project \
-                         publishes and {file} to a file, and set download {{ sha256sums = … }} to it."));
+                let warning = Problem::warning(
+                    format!("Only the mirror's checksum verifies {file}"),
+                    "This provider version does not know the SHA-256 of the archive, so it trusts \
+                     the mirror's checksum file.",
+                )
+                .with_hint(format!(
+                    "Write a line with the SHA-256 that the project publishes and {file} to a \
+                     file, and set download {{ sha256sums = … }} to it."
+                ));
                 diagnostics.push(warning.at(Config::VERSION));
             }
             continue;
@@ -218,18 +222,14 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
         let detail = diagnostics::sentence(&diagnostics::chain(&error));
         let hint = diagnostics::sentence(&error.hint());
         let diagnostic = match error {
-            download::Error::NoSuchRelease { .. } => Problem::error(
-                format!("No release archive was found for etcd {version}"),
-                detail,
-            ),
+            download::Error::NoSuchRelease { .. } => {
+                Problem::error(format!("No release archive was found for etcd {version}"), detail)
+            }
             download::Error::Unverified { .. } => {
                 let what = format!("etcd {version} cannot be verified");
                 Problem::error(what, detail)
             }
-            _ => Problem::warning(
-                format!("Could not check whether etcd {version} exists"),
-                detail,
-            ),
+            _ => Problem::warning(format!("Could not check whether etcd {version} exists"), detail),
         };
         diagnostics.push(diagnostic.with_hint(hint).at(Config::VERSION));
     }

@@ -24,10 +24,7 @@ pub(super) async fn query(
         return;
     };
     let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
-    let (name, place) = (
-        &view.desired.name,
-        Config::RESTORE.member(RestoreConfig::FROM),
-    );
+    let (name, place) = (&view.desired.name, Config::RESTORE.member(RestoreConfig::FROM));
     let in_progress = backup_in_progress(&view.desired, &view.observed);
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
         return;
@@ -45,14 +42,14 @@ pub(super) async fn query(
     }
     if let Some(source_member) = restore.source_member() {
         let diagnostic = if is_new {
-            let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
-                 applies only to an existing cluster.";
+            let detail = "A new cluster has no members to recover from. Set restore.from to a \
+                          backup; member:<key> applies only to an existing cluster.";
             Problem::error(format!("There is no member {source_member}"), detail)
         } else {
             Problem::warning(
                 format!("Cluster {name} will be recovered from the data of member {source_member}"),
-                "Writes that this member has not received will be lost, and all other members will rejoin \
-                 with its data. Use this only after a permanent loss of quorum.",
+                "Writes that this member has not received will be lost, and all other members \
+                 will rejoin with its data. Use this only after a permanent loss of quorum.",
             )
         };
         diagnostics.push(diagnostic.at(place));
@@ -64,7 +61,8 @@ pub(super) async fn query(
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
     let found = match restore::find(&block, Subject::cluster(&view.desired), &chosen).await {
         Ok(found) => found,
-        // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
+        // The apply that creates a cluster may also create its backup. An existing cluster must not
+        // be stopped for a missing one.
         Err(error) => {
             diagnostics
                 .push(error.problem(stage == Stage::PlanCreation && view.desired.id.is_empty()));
@@ -75,18 +73,10 @@ pub(super) async fn query(
     view.answers.is_backup_moving = is_moving(&block, &chosen) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
-        let revoked = of_snapshot
-            .chain(&found.saved.revoked)
-            .flatten()
-            .copied()
-            .collect();
+        let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
         view.observed = view.observed.clone().with_revoked(&revoked);
     }
-    let detail = format!(
-        "{} {}",
-        describe(view, &found),
-        describe_access(view, &found, !is_new)
-    );
+    let detail = format!("{} {}", describe(view, &found), describe_access(view, &found, !is_new));
     diagnostics.push(
         Problem::warning(
             format!("Cluster {name} will be restored from {}", found.name),
@@ -94,15 +84,9 @@ pub(super) async fn query(
         )
         .at(place),
     );
-    let scope = found
-        .manifest
-        .as_ref()
-        .and_then(|manifest| scope_of(&view.desired, manifest));
-    if let Some(restore) = view
-        .desired
-        .restore
-        .as_mut()
-        .filter(|_| is_new || !view.answers.is_backup_moving)
+    let scope = found.manifest.as_ref().and_then(|manifest| scope_of(&view.desired, manifest));
+    if let Some(restore) =
+        view.desired.restore.as_mut().filter(|_| is_new || !view.answers.is_backup_moving)
     {
         restore.scope = scope;
         restore.from.clone_from(&found.name);
@@ -127,8 +111,8 @@ fn describe(view: &View, found: &Backup) -> String {
     );
     if found.offline_sha256.is_some() {
         detail.push_str(
-            " It is an offline backup: a copy of one member's database file from when the cluster was \
-             unhealthy, which may lack recent writes.",
+            " It is an offline backup: a copy of one member's database file from when the cluster \
+             was unhealthy, which may lack recent writes.",
         );
     }
     if !found.replay.description.is_empty() {
@@ -137,7 +121,8 @@ fn describe(view: &View, found: &Backup) -> String {
 
     if view.answers.is_backup_moving {
         detail = format!(
-            "{detail} If a newer point is saved before the apply, that one is restored. To pin this data, set from = \"{}\".",
+            "{detail} If a newer point is saved before the apply, that one is restored. To pin \
+             this data, set from = \"{}\".",
             found.name
         );
     }
@@ -145,11 +130,7 @@ fn describe(view: &View, found: &Backup) -> String {
 }
 
 fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
-    let mut members = view
-        .desired
-        .nodes
-        .keys()
-        .filter_map(|key| view.observed.member(key));
+    let mut members = view.desired.nodes.keys().filter_map(|key| view.observed.member(key));
     let access = RestoredAccess {
         is_enabled_now: members.any(|etcd| etcd.is_authentication_on),
         is_in_place,

@@ -1,26 +1,19 @@
-//! Remembers the clusters that this run restores from a backup. The users and roles in it are unknown at plan time.
+//! Remembers the clusters that this run restores from a backup. The users and roles in it are
+//! unknown at plan time.
 
 use planner::{config::cluster_handle::ClusterHandle, etcd_cluster::Config};
 
 use crate::context::{Context, When};
 
 pub(super) fn note(context: &Context, config: &Config) {
-    if let Some(name) = config
-        .common
-        .name
-        .known()
-        .filter(|_| !config.restore.is_null())
-    {
+    if let Some(name) = config.common.name.known().filter(|_| !config.restore.is_null()) {
         context.names.take(When::Planned, &claim(name), [""]);
     }
 }
 
 /// Whether the `cluster` argument of another resource refers to such a cluster.
 pub(crate) fn is_restored(context: &Context, cluster: &ClusterHandle) -> bool {
-    cluster
-        .name
-        .known()
-        .is_some_and(|name| context.names.has(When::Planned, &claim(name)))
+    cluster.name.known().is_some_and(|name| context.names.has(When::Planned, &claim(name)))
 }
 
 fn claim(name: &str) -> String {

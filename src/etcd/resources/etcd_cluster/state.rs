@@ -37,10 +37,7 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> MemberHandle {
 
 /// Whether an older version wrote the `cluster` output, without the certificate names.
 pub(super) fn is_outdated(state: &Config) -> bool {
-    state
-        .cluster
-        .known()
-        .is_some_and(|handle| handle.id.is_null())
+    state.cluster.known().is_some_and(|handle| handle.id.is_null())
 }
 
 /// Sets the attributes that are derived from the configuration alone.
@@ -48,9 +45,7 @@ pub(super) fn set_derived(state: &mut Config, desired: &Desired) {
     let (nodes, first) = (desired.nodes.iter(), desired.nodes.keys().next());
     let endpoints = nodes.clone().map(|(_, node)| desired.client_url(node));
     state.version = desired.version.to_string().into();
-    state.members = nodes
-        .map(|(key, node)| (key.as_str(), member(desired, key, node)))
-        .collect();
+    state.members = nodes.map(|(key, node)| (key.as_str(), member(desired, key, node))).collect();
     state.endpoints = endpoints.collect();
     state.endpoints_joined = state.endpoints.to_vec().join(",").into();
     state.client_certificate = first.map(|key| certificate(desired, key)).into();
@@ -71,11 +66,7 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         name: desired.name.as_str().into(),
         id: when_created(&desired.id),
         client_name: when_created(&admitted(desired, Role::Client)),
-        admin_user: desired
-            .admin_user
-            .clone()
-            .filter(|_| desired.is_root())
-            .into(),
+        admin_user: desired.admin_user.clone().filter(|_| desired.is_root()).into(),
         certificate_revocation: flag(desired.checks_revocation),
         http_gateway: flag(desired.has_gateway),
         password_only_clients: flag(desired.is_password_only),

@@ -33,10 +33,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
         add_processes(&target.hosts, view).await;
         let named = &desired.adoption.credentials;
         has_new_credentials = named.is_some()
-            && view
-                .before
-                .as_ref()
-                .is_some_and(|before| before.adoption.credentials != *named);
+            && view.before.as_ref().is_some_and(|before| before.adoption.credentials != *named);
     }
     if !(is_creation || has_new_credentials) || desired.trust != Trust::Kept {
         return;
@@ -53,20 +50,12 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
                 .filter(|origin| origin.is_untouched)?,
         };
         let credentials = Credentials::for_origin(&origin, host);
-        Some(async move {
-            (
-                key,
-                try_credentials(&target.hosts, desired, key, credentials).await,
-            )
-        })
+        Some(async move { (key, try_credentials(&target.hosts, desired, key, credentials).await) })
     });
     for (key, answer) in join_all(queries).await {
         let etcd = match answer {
             Ok((_, etcd)) => Some(etcd),
-            Err(error) => Some(EtcdFact {
-                error: error.line(),
-                ..EtcdFact::default()
-            }),
+            Err(error) => Some(EtcdFact { error: error.line(), ..EtcdFact::default() }),
         };
         if let Some(Fact::Known(host)) = view.observed.hosts.get_mut(key) {
             host.etcd = etcd;
@@ -74,7 +63,8 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
     }
 }
 
-/// Adds the file systems that the data of each member is moved from and to. The apply tries the move itself.
+/// Adds the file systems that the data of each member is moved from and to. The apply tries the
+/// move itself.
 async fn add_file_systems(hosts: &Hosts, desired: &Desired, observed: &mut Observed) {
     let queries = desired.nodes.keys().filter_map(|key| {
         let origin = Origin::find(desired, key, observed.host(key)?).ok()?;
@@ -105,24 +95,16 @@ pub(super) async fn try_credentials(
 /// Timeout for listing the processes of a host.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
-/// that is currently unresponsive.
+/// Adds the processes of members that are about to converge, which a refresh does not store. The
+/// apply checks a host again that is currently unresponsive.
 async fn add_processes(hosts: &Hosts, view: &mut View) {
     if !view.desired.converges() {
         return;
     }
-    let pending = hosts
-        .keys()
-        .filter(|key| view.observed.origin(key).is_some());
+    let pending = hosts.keys().filter(|key| view.observed.origin(key).is_some());
     let queries = pending.map(|key| async move {
-        let request = ObserveRequest {
-            all_processes: true,
-            ..ObserveRequest::default()
-        };
-        (
-            key,
-            tokio::time::timeout(LIMIT, hosts.observe(key, request)).await,
-        )
+        let request = ObserveRequest { all_processes: true, ..ObserveRequest::default() };
+        (key, tokio::time::timeout(LIMIT, hosts.observe(key, request)).await)
     });
     for (key, answer) in join_all(queries).await {
         if let (Ok(Ok(response)), Some(Fact::Known(host))) =
@@ -133,7 +115,8 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
     }
 }
 
-/// Adds the previous tool's certificates, and whether their keys exist. Only the manifests record their paths.
+/// Adds the previous tool's certificates, and whether their keys exist. Only the manifests record
+/// their paths.
 pub(super) async fn add_originals(
     hosts: &Hosts,
     desired: &Desired,
@@ -150,21 +133,13 @@ pub(super) async fn add_originals(
             key_path: pair.key,
             ..CertificateQuery::default()
         });
-        let request = ObserveRequest {
-            certificates: certificates.collect(),
-            ..ObserveRequest::default()
-        };
-        Some(async move {
-            (
-                key,
-                tokio::time::timeout(limit, hosts.observe(key, request)).await,
-            )
-        })
+        let request =
+            ObserveRequest { certificates: certificates.collect(), ..ObserveRequest::default() };
+        Some(async move { (key, tokio::time::timeout(limit, hosts.observe(key, request)).await) })
     });
     for (key, answer) in join_all(queries).await {
         if let (Ok(Ok(response)), Some(Fact::Known(host))) = (answer, observed.hosts.get_mut(key)) {
-            host.certificates
-                .extend(from_response(response, "").certificates);
+            host.certificates.extend(from_response(response, "").certificates);
         }
     }
 }

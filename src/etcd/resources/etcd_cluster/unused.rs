@@ -16,13 +16,11 @@ pub(super) fn note(context: &Context, planned: &Config) {
     }
 }
 
-/// Whether the `cluster` argument of another resource refers to such a cluster. Core plans that resource again during the
-/// apply, when the cluster already has its ID.
+/// Whether the `cluster` argument of another resource refers to such a cluster. Core plans that
+/// resource again during the apply, when the cluster already has its ID.
 pub(crate) fn is_unused(context: &Context, cluster: &ClusterHandle) -> bool {
     cluster.name.known().is_some_and(|name| {
-        let is_created = context
-            .names
-            .has(When::Created, &format!("etcd_cluster/{name}"));
+        let is_created = context.names.has(When::Created, &format!("etcd_cluster/{name}"));
         context.names.has(When::Planned, &claim(name)) && (cluster.id.is_unknown() || is_created)
     })
 }

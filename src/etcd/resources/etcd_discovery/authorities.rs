@@ -1,4 +1,5 @@
-//! Finds the step-ca that issued the certificates of an unmanaged cluster, and generates the resource that takes it over.
+//! Finds the step-ca that issued the certificates of an unmanaged cluster, and generates the
+//! resource that takes it over.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -56,10 +57,7 @@ impl Authorities {
                 found.extend(certificates(access, target, member).await);
             }
         }
-        Self {
-            cas,
-            members: found,
-        }
+        Self { cas, members: found }
     }
 
     pub(super) fn extend(&mut self, other: Self) {
@@ -86,9 +84,7 @@ impl Authorities {
         };
         let root = &first.root_fingerprint;
         let nodes = UnmanagedCa::nodes(&self.cas, root);
-        let is_shared = members
-            .iter()
-            .all(|member| member.root_fingerprint == *root);
+        let is_shared = members.iter().all(|member| member.root_fingerprint == *root);
         let Some(active) = nodes.first().filter(|_| is_shared) else {
             return self.check_all_read(config).map(|()| None);
         };
@@ -111,19 +107,12 @@ impl Authorities {
         let is_common = |name: &&String| node_sans.iter().all(|(_, names)| names.contains(*name));
         let all = node_sans.iter().flat_map(|(_, names)| names);
         let server_sans = all.filter(is_common).cloned().collect();
-        Ok(Some(Adoption {
-            nodes,
-            server_sans,
-            node_sans,
-        }))
+        Ok(Some(Adoption { nodes, server_sans, node_sans }))
     }
 
     /// Fails if a step-ca could not be read, because it may be the one that the cluster trusts.
     fn check_all_read(&self, config: &Config) -> Result<(), String> {
-        let unread = self
-            .cas
-            .iter()
-            .find(|ca| ca.facts.root_fingerprint.is_empty());
+        let unread = self.cas.iter().find(|ca| ca.facts.root_fingerprint.is_empty());
         unread.map_or(Ok(()), |ca| {
             Err(format!(
                 "cluster {} gets a new CA. {} on {} may be its current one, but cannot be read: {}",
@@ -142,26 +131,22 @@ fn is_additional(name: &str, node: &NodeConfig) -> bool {
         Ok(ip) => !ip.is_loopback(),
         Err(_) => name != "localhost" && address::is_name(name),
     };
-    let own = [
-        Some(&node.host),
-        node.address.as_ref(),
-        node.advertise.as_ref(),
-    ];
+    let own = [Some(&node.host), node.address.as_ref(), node.advertise.as_ref()];
     is_usable && own.into_iter().flatten().all(|own| own != name)
 }
 
 impl Adoption<'_> {
-    /// Whether a resource takes this CA over already, for another cluster or since an earlier apply.
+    /// Whether a resource takes this CA over already, for another cluster or since an earlier
+    /// apply.
     pub(super) fn is_done_by(&self, resource: &Recorded) -> bool {
         let active = self.nodes[0];
-        etcd_step_ca::Config::of(&resource.values)
-            .take_over_unit
-            .as_deref()
+        etcd_step_ca::Config::of(&resource.values).take_over_unit.as_deref()
             == Some(active.unit.as_str())
             && resource.hosts.contains(&active.host)
     }
 
-    /// Adds the arguments with which the cluster's clients keep working after the members get new certificates.
+    /// Adds the arguments with which the cluster's clients keep working after the members get new
+    /// certificates.
     pub(super) fn keep_clients(&self, cluster: &mut Config) {
         cluster.verify_client_name = false.into();
         if !self.server_sans.is_empty() {
@@ -176,15 +161,12 @@ impl Adoption<'_> {
         cluster.common.nodes = nodes.into();
     }
 
-    /// The arguments of the CA, except its name. A host that also runs a member has the same node key in both resources.
+    /// The arguments of the CA, except its name. A host that also runs a member has the same node
+    /// key in both resources.
     pub(super) fn config(&self, config: &Config) -> etcd_step_ca::Config {
         let mut unused = (1_u32..).map(|number| format!("ca{number}"));
         let mut key_of = |ca: &UnmanagedCa| {
-            let member = config
-                .common
-                .nodes
-                .iter()
-                .find(|(_, node)| node.host == ca.host);
+            let member = config.common.nodes.iter().find(|(_, node)| node.host == ca.host);
             let key = member.map(|(key, _)| key.clone());
             key.or_else(|| unused.find(|key| !config.common.nodes.contains_key(key)))
                 .unwrap_or_default()
@@ -201,10 +183,7 @@ impl Adoption<'_> {
         });
         let active = self.nodes[0];
         etcd_step_ca::Config {
-            common: Common {
-                nodes: nodes.collect(),
-                ..Common::default()
-            },
+            common: Common { nodes: nodes.collect(), ..Common::default() },
             port: i64::from(active.facts.port).into(),
             active_node: keys[0].clone().into(),
             provisioner_name: active.unused_provisioner().into(),
@@ -216,35 +195,24 @@ impl Adoption<'_> {
 
 async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<Vec<UnmanagedCa>> {
     // systemd has no facts about a template, and would fail the whole request.
-    let units: Vec<String> = units
-        .iter()
-        .filter(|unit| !unit.contains("@."))
-        .cloned()
-        .collect();
+    let units: Vec<String> = units.iter().filter(|unit| !unit.contains("@.")).cloned().collect();
     if units.is_empty() {
         return None;
     }
-    let query = |unit: &String| CaQuery {
-        previous_unit: unit.clone(),
-        ..CaQuery::default()
-    };
+    let query = |unit: &String| CaQuery { previous_unit: unit.clone(), ..CaQuery::default() };
     let request = ObserveRequest {
         cas: units.iter().map(query).collect(),
         units,
         ..ObserveRequest::default()
     };
     let response = access.observe(target, request).await.ok()?;
-    let found = response
-        .units
-        .into_iter()
-        .zip(response.cas)
-        .map(|(unit, ca)| UnmanagedCa {
-            host: target.host.clone(),
-            is_running: unit.active_state == "active",
-            is_enabled: unit.unit_file_state == "enabled",
-            unit: unit.name,
-            facts: facts::previous_ca(ca.previous.unwrap_or_default()),
-        });
+    let found = response.units.into_iter().zip(response.cas).map(|(unit, ca)| UnmanagedCa {
+        host: target.host.clone(),
+        is_running: unit.active_state == "active",
+        is_enabled: unit.unit_file_state == "enabled",
+        unit: unit.name,
+        facts: facts::previous_ca(ca.previous.unwrap_or_default()),
+    });
     Some(found.collect())
 }
 
@@ -258,10 +226,7 @@ async fn certificates(
     let request = facts::file_request(&root_path, false);
     let file = access.observe(target, request).await.ok()?.files.pop()?;
     let root_path = facts::link_destination(&root_path, &file).unwrap_or(root_path);
-    let query = |path| CertificateQuery {
-        path,
-        ..CertificateQuery::default()
-    };
+    let query = |path| CertificateQuery { path, ..CertificateQuery::default() };
     let request = ObserveRequest {
         certificates: vec![query(root_path), query(server_path)],
         ..ObserveRequest::default()
@@ -272,10 +237,6 @@ async fn certificates(
         host: target.host.clone(),
         client_url,
         root_fingerprint: root.fingerprint,
-        server_names: server
-            .dns_names
-            .into_iter()
-            .chain(server.ip_addresses)
-            .collect(),
+        server_names: server.dns_names.into_iter().chain(server.ip_addresses).collect(),
     })
 }

@@ -22,15 +22,10 @@ fn block(resource: &Recorded, all: &[Recorded]) -> String {
     let address = format!("{}.{}", resource.kind, label(resource, all));
     let mut schema = schema(&resource.kind).unwrap_or_default();
     // The name comes first, and the settings for a destroy come last.
-    let (common, leading) = (
-        Common::block(),
-        [Common::NAME, Common::NODES].map(AttributeName::as_str),
-    );
+    let (common, leading) =
+        (Common::block(), [Common::NAME, Common::NODES].map(AttributeName::as_str));
     schema.block.attributes.sort_by_key(|attribute| {
-        (
-            !leading.contains(&attribute.name),
-            common.attribute(attribute.name).is_some(),
-        )
+        (!leading.contains(&attribute.name), common.attribute(attribute.name).is_some())
     });
     let mut body = Body::default();
     for attribute in &schema.block.attributes {
@@ -57,10 +52,7 @@ fn block(resource: &Recorded, all: &[Recorded]) -> String {
     let import = if resource.id.is_empty() {
         String::new()
     } else {
-        format!(
-            "import {{\n  to = {address}\n  id = {}\n}}\n\n",
-            quoted(&resource.import_id())
-        )
+        format!("import {{\n  to = {address}\n  id = {}\n}}\n\n", quoted(&resource.import_id()))
     };
     format!(
         "{import}resource \"{}\" \"{}\" {{\n{}}}\n",
@@ -70,16 +62,13 @@ fn block(resource: &Recorded, all: &[Recorded]) -> String {
     )
 }
 
-/// The block label, which must not start with a digit. Resources with the same name get a suffix such as `_2`, which
-/// cannot collide because names contain no underscore.
+/// The block label, which must not start with a digit. Resources with the same name get a suffix
+/// such as `_2`, which cannot collide because names contain no underscore.
 fn label(resource: &Recorded, all: &[Recorded]) -> String {
-    let is_digit = resource
-        .name
-        .starts_with(|character: char| character.is_ascii_digit());
+    let is_digit = resource.name.starts_with(|character: char| character.is_ascii_digit());
     let label = format!("{}{}", if is_digit { "_" } else { "" }, resource.name);
-    let mut same_name = all
-        .iter()
-        .filter(|other| other.kind == resource.kind && other.name == resource.name);
+    let mut same_name =
+        all.iter().filter(|other| other.kind == resource.kind && other.name == resource.name);
     match same_name.position(|other| other.id == resource.id && other.hosts == resource.hosts) {
         Some(0) | None => label,
         Some(index) => format!("{label}_{}", index + 1),
@@ -122,18 +111,13 @@ pub(crate) fn provider_configuration(settings: &Value) -> String {
     let mut ssh = attributes(settings).text(2);
     for (name, blocks) in settings.as_map().into_iter().flatten() {
         for block in blocks.as_list().unwrap_or_default() {
-            ssh.extend([
-                "\n    ",
-                name,
-                " {\n",
-                &attributes(block).text(3),
-                "    }\n",
-            ]);
+            ssh.extend(["\n    ", name, " {\n", &attributes(block).text(3), "    }\n"]);
         }
     }
     format!(
-        "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\n\
-         provider \"etcd\" {{\n  ssh {{\n{ssh}  }}\n}}\n\n"
+        "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \
+         \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\nprovider \"etcd\" {{\n  ssh {{\n{ssh}  \
+         }}\n}}\n\n"
     )
 }
 
@@ -166,10 +150,7 @@ mod tests {
     }
 
     fn issuer(host: &str) -> Attr<IssuerHandle> {
-        let node = IssuerNode {
-            host: host.into(),
-            ..IssuerNode::default()
-        };
+        let node = IssuerNode { host: host.into(), ..IssuerNode::default() };
         Attr::Known(IssuerHandle {
             name: "main".into(),
             nodes: [node].into_iter().collect(),
@@ -236,18 +217,13 @@ resource "etcd_cluster" "_3-a" {
                 common: common("main", &[host]),
                 ..etcd_step_ca::Config::default()
             };
-            let cluster = etcd_cluster::Config {
-                issuer: issuer(host),
-                ..etcd_cluster::Config::default()
-            };
+            let cluster =
+                etcd_cluster::Config { issuer: issuer(host), ..etcd_cluster::Config::default() };
             [
                 recorded("etcd_step_ca", "main", ca.to_value()),
                 recorded("etcd_cluster", "k8s", cluster.to_value()),
             ]
-            .map(|resource| Recorded {
-                hosts: vec![host.to_owned()],
-                ..resource
-            })
+            .map(|resource| Recorded { hosts: vec![host.to_owned()], ..resource })
         });
         let text = resources(&all.concat());
         for part in [

@@ -13,11 +13,13 @@ use crate::{context::Shared, etcd_status::HostAccess, recorded::Recorded};
 
 pub(crate) struct EtcdDiscovery(pub(crate) Arc<Shared>);
 
-/// Finds etcd clusters and CAs on hosts, whichever tool deployed them, and generates the configuration that imports
-/// them or takes them over. The command `terraform-provider-etcd discover HOST...` prints the same configuration.
+/// Finds etcd clusters and CAs on hosts, whichever tool deployed them, and generates the
+/// configuration that imports them or takes them over. The command `terraform-provider-etcd
+/// discover HOST...` prints the same configuration.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
-    /// Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected too.
+    /// Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected
+    /// too.
     hosts: List<String>,
     /// The name of the provider's `ssh_profile` block to use for all hosts.
     #[tf(optional)]
@@ -25,8 +27,8 @@ pub(crate) struct Config {
     /// The resources that this provider created on the hosts.
     #[tf(computed, nested)]
     resources: List<ManagedResource>,
-    /// Generated HCL to save as a `.tf` file: `resource` and `import` blocks for managed resources, and resources with
-    /// `take_over = true` for unmanaged clusters.
+    /// Generated HCL to save as a `.tf` file: `resource` and `import` blocks for managed resources,
+    /// and resources with `take_over = true` for unmanaged clusters.
     #[tf(computed)]
     configuration: Attr<String>,
     /// A description of each unmanaged etcd member, running or stopped, and of each unmanaged CA.
@@ -66,10 +68,8 @@ impl DataSource<Config> for EtcdDiscovery {
             Ok(context) => context,
             Err(diagnostics) => return (Some(config), diagnostics),
         };
-        let node = |host| NodeConfig {
-            ssh_profile: config.ssh_profile.cloned(),
-            ..node_for_host(host)
-        };
+        let node =
+            |host| NodeConfig { ssh_profile: config.ssh_profile.cloned(), ..node_for_host(host) };
         let hosts: Vec<NodeConfig> = config.hosts.elements().cloned().map(node).collect();
         let inventory = Inventory::discover(&HostAccess::from_context(&context), &hosts).await;
         let resource = |one: &Recorded| ManagedResource {

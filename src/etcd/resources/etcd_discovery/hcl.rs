@@ -29,7 +29,8 @@ impl Body {
         self.lines.push(Line::Block(name.to_owned(), text));
     }
 
-    /// Single-line attributes come first, aligned at the equals sign. Blank lines separate multi-line items.
+    /// Single-line attributes come first, aligned at the equals sign. Blank lines separate
+    /// multi-line items.
     pub(super) fn text(&self, depth: usize) -> String {
         let indent = "  ".repeat(depth);
         let is_short =
@@ -68,17 +69,10 @@ pub(super) fn literal(value: &Value, depth: usize) -> String {
             format!("[{}]", elements.collect::<Vec<_>>().join(", "))
         }
         Value::Map(members) => {
-            let members: Vec<_> = members
-                .iter()
-                .filter(|(_, value)| !value.is_null())
-                .collect();
+            let members: Vec<_> = members.iter().filter(|(_, value)| !value.is_null()).collect();
             let is_nested = members.iter().any(|(_, value)| value.as_map().is_some());
             let key = |name: &String| {
-                if is_nested || !is_identifier(name) {
-                    quoted(name)
-                } else {
-                    name.clone()
-                }
+                if is_nested || !is_identifier(name) { quoted(name) } else { name.clone() }
             };
             if !is_nested {
                 let members = members
@@ -91,11 +85,7 @@ pub(super) fn literal(value: &Value, depth: usize) -> String {
             let mut text = String::from("{\n");
             for (name, value) in members {
                 let (name, value) = (key(name), literal(value, depth + 1));
-                let _ = writeln!(
-                    text,
-                    "{inside}{name:<0$} = {value}",
-                    width.unwrap_or_default()
-                );
+                let _ = writeln!(text, "{inside}{name:<0$} = {value}", width.unwrap_or_default());
             }
             text + &outside + "}"
         }

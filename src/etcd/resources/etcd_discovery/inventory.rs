@@ -43,10 +43,7 @@ pub(crate) struct Inventory {
 
 /// A node that uses the default SSH settings.
 pub(crate) fn node_for_host(host: String) -> NodeConfig {
-    NodeConfig {
-        host,
-        ..NodeConfig::default()
-    }
+    NodeConfig { host, ..NodeConfig::default() }
 }
 
 impl Inventory {
@@ -77,17 +74,10 @@ impl Inventory {
                 "etcd_cluster" => 1,
                 _ => 2,
             };
-            (
-                rank,
-                resource.kind.clone(),
-                resource.name.clone(),
-                resource.id.clone(),
-            )
+            (rank, resource.kind.clone(), resource.name.clone(), resource.id.clone())
         };
         inventory.managed.sort_by_key(sort_key);
-        inventory
-            .managed
-            .dedup_by_key(|resource| sort_key(resource));
+        inventory.managed.dedup_by_key(|resource| sort_key(resource));
         inventory
     }
 
@@ -97,7 +87,8 @@ impl Inventory {
             && self.unmanaged_cas.is_empty()
     }
 
-    /// Resource and import blocks, preceded by comments on unreachable hosts and on everything unmanaged.
+    /// Resource and import blocks, preceded by comments on unreachable hosts and on everything
+    /// unmanaged.
     pub(crate) fn configuration(&self) -> String {
         let problems = self.problems.iter();
         let mut comments: Vec<String> = problems.map(|problem| problem.sentence.clone()).collect();
@@ -122,43 +113,28 @@ impl Inventory {
                 Err(reason) => comments.push(reason),
             }
         }
-        comments.extend(
-            self.unmanaged_jobs
-                .iter()
-                .map(|job| format!("unmanaged job on {job}")),
-        );
-        // Any user of a host can choose the arguments of a process. A line break in one must not end the comment.
+        comments.extend(self.unmanaged_jobs.iter().map(|job| format!("unmanaged job on {job}")));
+        // Any user of a host can choose the arguments of a process. A line break in one must not
+        // end the comment.
         let comment = |line: &String| format!("# {}\n", line.replace(char::is_control, " "));
         let comments: String = comments.iter().map(comment).collect();
         let resources = configuration::resources(&resources);
-        let gap = if comments.is_empty() || resources.is_empty() {
-            ""
-        } else {
-            "\n"
-        };
+        let gap = if comments.is_empty() || resources.is_empty() { "" } else { "\n" };
         format!("{comments}{gap}{resources}")
     }
 
     async fn inspect(&mut self, access: &HostAccess, hosts: &[NodeConfig]) {
-        let request = ObserveRequest {
-            whole_ledger: true,
-            all_processes: true,
-            ..ObserveRequest::default()
-        };
+        let request =
+            ObserveRequest { whole_ledger: true, all_processes: true, ..ObserveRequest::default() };
         let ledgers = access.observe_all(hosts.iter(), &request).await;
         let mut queries = Vec::new();
         for (target, response) in &ledgers {
             let Ok(response) = response else { continue };
             self.has_response = true;
             let (host, managed) = (&target.host, managed_units(response));
-            self.managed
-                .extend(response.owners.iter().filter_map(Recorded::read));
-            self.unmanaged_jobs
-                .extend(response.jobs.iter().map(|job| format!("{host}: {job}")));
-            let cas = response
-                .ca_units
-                .iter()
-                .filter(|unit| !managed.contains(*unit));
+            self.managed.extend(response.owners.iter().filter_map(Recorded::read));
+            self.unmanaged_jobs.extend(response.jobs.iter().map(|job| format!("{host}: {job}")));
+            let cas = response.ca_units.iter().filter(|unit| !managed.contains(*unit));
             self.unmanaged_cas.extend(
                 cas.map(|unit| {
                     format!("step-ca on {host} ({unit}) is not managed by this provider")
@@ -170,18 +146,11 @@ impl Inventory {
                 member.is_stopped = process.pid == 0;
                 let roots = member.tls.iter();
                 self.unmanaged_cas.extend(roots.map(|[root, ..]| {
-                    format!(
-                        "etcd member {} on {host} trusts the CA in {root}",
-                        member.name
-                    )
+                    format!("etcd member {} on {host} trusts the CA in {root}", member.name)
                 }));
                 queries.push(async move {
                     member.status = query(access, target, &member).await;
-                    if member
-                        .status
-                        .as_ref()
-                        .is_some_and(|status| !status.reachable)
-                    {
+                    if member.status.as_ref().is_some_and(|status| !status.reachable) {
                         member.peer_status = query_peer_url(access, target, &member).await;
                     }
                     (host.clone(), member)
@@ -208,10 +177,8 @@ impl Inventory {
 /// The units that this provider created or took over.
 fn managed_units(host: &ObserveResponse) -> BTreeSet<String> {
     let created = host.owners.iter().flat_map(|owner| owner.units.clone());
-    let adopted = host
-        .owners
-        .iter()
-        .filter_map(|owner| Some(Manifest::parse(&owner.manifest)?.origin?.unit));
+    let adopted =
+        host.owners.iter().filter_map(|owner| Some(Manifest::parse(&owner.manifest)?.origin?.unit));
     created.chain(adopted).collect()
 }
 
@@ -239,11 +206,6 @@ async fn query_peer_url(
         is_peer_url: true,
         ..EtcdQuery::default()
     };
-    let request = ObserveRequest {
-        etcd: vec![query],
-        ..ObserveRequest::default()
-    };
-    Some(facts::etcd(
-        access.observe(target, request).await.ok()?.etcd.pop()?,
-    ))
+    let request = ObserveRequest { etcd: vec![query], ..ObserveRequest::default() };
+    Some(facts::etcd(access.observe(target, request).await.ok()?.etcd.pop()?))
 }

@@ -15,13 +15,15 @@ use tf_plugin::provider::{ListResource, Listed};
 use super::inventory::{Inventory, node_for_host};
 use crate::{context::Shared, etcd_status::HostAccess, lifecycle::identity};
 
-const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` command instead. See \
-    [Take over an existing cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
+const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` \
+                     command instead. See [Take over an existing \
+                     cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
 
 /// The `config` block.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 struct Config {
-    /// Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected too.
+    /// Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected
+    /// too.
     hosts: List<String>,
     /// Lists only the resources with one of these names. Default: all.
     #[tf(optional)]
@@ -50,9 +52,7 @@ impl ListOnHosts {
             plural: "clusters",
             unmanaged: |inventory| {
                 let members = inventory.unmanaged_members.iter();
-                members
-                    .map(|(host, member)| member.describe(host))
-                    .collect()
+                members.map(|(host, member)| member.describe(host)).collect()
             },
             shared: Arc::clone(shared),
         }
@@ -67,7 +67,8 @@ impl ListOnHosts {
         }
     }
 
-    /// Reports what the list lacks. Without any response, an empty list would wrongly mean that nothing exists.
+    /// Reports what the list lacks. Without any response, an empty list would wrongly mean that
+    /// nothing exists.
     fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Problems {
         let plural = self.plural;
         let mut diagnostics = Problems::new();
@@ -82,13 +83,32 @@ impl ListOnHosts {
                 )
                 .hint("Check hosts, and the ssh block of the provider.");
         } else if !unreachable.is_empty() {
-            diagnostics.warning(Path::NONE, format!("The list of {plural} may be incomplete"), format!("{unreachable}Resources that exist only on these hosts are not listed.")).hint("An import needs \
-                     every host in its identity. Remove the unreachable ones from hosts in the import block.");
+            diagnostics
+                .warning(
+                    Path::NONE,
+                    format!("The list of {plural} may be incomplete"),
+                    format!(
+                        "{unreachable}Resources that exist only on these hosts are not listed."
+                    ),
+                )
+                .hint(
+                    "An import needs every host in its identity. Remove the unreachable ones from \
+                     hosts in the import block.",
+                );
         }
         let unmanaged = bullets((self.unmanaged)(inventory).iter());
         if !unmanaged.is_empty() {
-            diagnostics.warning(Path::NONE, format!("Unmanaged {plural} are not listed"), format!("{unmanaged}Only {plural} that this provider manages can be imported.")).hint(format!("To generate the \
-                     configuration that takes the others over, run\n  terraform-provider-etcd discover {}", hosts.join(" ")));
+            diagnostics
+                .warning(
+                    Path::NONE,
+                    format!("Unmanaged {plural} are not listed"),
+                    format!("{unmanaged}Only {plural} that this provider manages can be imported."),
+                )
+                .hint(format!(
+                    "To generate the configuration that takes the others over, run\n  \
+                     terraform-provider-etcd discover {}",
+                    hosts.join(" ")
+                ));
         }
         diagnostics
     }
@@ -110,9 +130,10 @@ impl ListResource for ListOnHosts {
         let plural = self.plural;
         let mut schema = Config::schema();
         schema.block.description = format!(
-            "Lists the {plural} that this provider manages on some hosts, so that `terraform query` can \
-             generate their configuration and `import` blocks. It logs in with the provider's `ssh` block. \
-             Unmanaged {plural} and unreachable hosts are reported as warnings.\n\n{GUIDE}"
+            "Lists the {plural} that this provider manages on some hosts, so that `terraform \
+             query` can generate their configuration and `import` blocks. It logs in with the \
+             provider's `ssh` block. Unmanaged {plural} and unreachable hosts are reported as \
+             warnings.\n\n{GUIDE}"
         );
         schema
     }
@@ -129,8 +150,8 @@ impl ListResource for ListOnHosts {
                 None => return Problems::new(),
                 Some(None) => "hosts must not contain null.".to_owned(),
                 Some(Some(host)) => format!(
-                    "{host:?} is not a hostname or an IP address. Set the SSH user and port in the ssh block of \
-                     the provider."
+                    "{host:?} is not a hostname or an IP address. Set the SSH user and port in \
+                     the ssh block of the provider."
                 ),
             },
         };

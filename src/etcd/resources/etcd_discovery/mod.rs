@@ -1,5 +1,5 @@
-//! Finds clusters and CAs on hosts and generates the configuration that imports or takes over each one, for the
-//! `discover` command, the `etcd_discovery` data source and `terraform query`.
+//! Finds clusters and CAs on hosts and generates the configuration that imports or takes over each
+//! one, for the `discover` command, the `etcd_discovery` data source and `terraform query`.
 
 mod authorities;
 mod configuration;

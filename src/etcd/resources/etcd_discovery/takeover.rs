@@ -1,4 +1,5 @@
-//! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
+//! Generates the resources that take over an unmanaged cluster. They have no ID and need no import
+//! block.
 
 use model::{Model as _, Value};
 use planner::{
@@ -14,8 +15,9 @@ use planner::{
 use super::authorities::Adoption;
 use crate::recorded::Recorded;
 
-/// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared because, while the members still use the certificates of the
-/// previous tool, they accept every certificate that it issues.
+/// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared
+/// because, while the members still use the certificates of the previous tool, they accept every
+/// certificate that it issues.
 pub(super) fn add_resources(
     config: &Config,
     adoption: Option<&Adoption<'_>>,
@@ -64,28 +66,19 @@ pub(super) fn add_resources(
     if let Some(adoption) = adoption {
         adoption.keep_clients(&mut cluster);
     }
-    all.push(generated(
-        Desired::KIND,
-        &cluster.common,
-        cluster.to_value(),
-    ));
+    all.push(generated(Desired::KIND, &cluster.common, cluster.to_value()));
 }
 
 /// The previous tool may run step-ca on the same host, with the default unit name and port.
 fn unused_port(all: &[Recorded]) -> Option<i64> {
-    let ports = all
-        .iter()
-        .map(|other| etcd_step_ca::Config::of(&other.values).port.cloned());
+    let ports = all.iter().map(|other| etcd_step_ca::Config::of(&other.values).port.cloned());
     let used: Vec<i64> = ports.flatten().collect();
     (9001..=65535).find(|port| !used.contains(port))
 }
 
 /// Enough of the CA's `issuer` for the generated configuration to refer to it.
 fn handle(ca: &Recorded) -> IssuerHandle {
-    let node = |host: &String| IssuerNode {
-        host: host.clone().into(),
-        ..IssuerNode::default()
-    };
+    let node = |host: &String| IssuerNode { host: host.clone().into(), ..IssuerNode::default() };
     IssuerHandle {
         name: ca.name.clone().into(),
         nodes: ca.hosts.iter().map(node).collect(),
@@ -98,11 +91,7 @@ fn generated(kind: &str, common: &Common, values: Value) -> Recorded {
         kind: kind.to_owned(),
         name: common.name.or_default(),
         id: String::new(),
-        hosts: common
-            .nodes
-            .values()
-            .map(|node| node.host.clone())
-            .collect(),
+        hosts: common.nodes.values().map(|node| node.host.clone()).collect(),
         values,
     }
 }

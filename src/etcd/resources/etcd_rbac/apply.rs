@@ -1,4 +1,5 @@
-//! Applies a plan: reads the rules, and gives the planner's steps to the executor until none is left.
+//! Applies a plan: reads the rules, and gives the planner's steps to the executor until none is
+//! left.
 
 use std::{fmt, mem, sync::Mutex, time::Duration};
 
@@ -105,17 +106,9 @@ impl Work for Run<'_> {
         progress.rules = observed.rules;
         progress.rounds += 1;
         progress.waves += 1;
-        let request = |step| Request {
-            step,
-            node: node.clone(),
-            wave: progress.waves,
-        };
+        let request = |step| Request { step, node: node.clone(), wave: progress.waves };
         let wave: Vec<Request> = steps.into_iter().map(request).collect();
-        Ok(Next {
-            left: wave.clone(),
-            wave,
-            blocked: Vec::new(),
-        })
+        Ok(Next { left: wave.clone(), wave, blocked: Vec::new() })
     }
 
     async fn apply(&self, Request { step, node, .. }: &Request) -> Result<Ensure, Failure> {
@@ -149,10 +142,7 @@ impl Run<'_> {
     /// Returns the rules as last observed.
     pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Problems> {
         let stop = &self.members.hosts.context().stop;
-        let limits = Limits {
-            timeout: limit,
-            stop: stop.subscribe(),
-        };
+        let limits = Limits { timeout: limit, stop: stop.subscribe() };
         // The executor does not abort an observation, at the deadline or when it is canceled.
         let mut signal = stop.subscribe();
         let result = tokio::select! {
@@ -165,10 +155,7 @@ impl Run<'_> {
             _ if *stop.borrow() => "was cancelled".to_owned(),
             Some(Err(
                 Error::Observe(Failure::Permanent(problems))
-                | Error::Step {
-                    source: Failure::Permanent(problems),
-                    ..
-                },
+                | Error::Step { source: Failure::Permanent(problems), .. },
             )) => return Err(problems),
             _ => format!("timed out after {} s", limit.as_secs()),
         };
@@ -184,10 +171,8 @@ impl Run<'_> {
         }
         let mut progress = held(&self.progress);
         progress.rounds = 0;
-        progress.last_failure = format!(
-            "Cannot {action}: {}\n",
-            diagnostics::sentence(&error.line())
-        );
+        progress.last_failure =
+            format!("Cannot {action}: {}\n", diagnostics::sentence(&error.line()));
         Failure::Transient(error)
     }
 
@@ -207,10 +192,7 @@ impl Run<'_> {
         if !problems.has_errors() {
             return Ok(());
         }
-        if !is_cutover_planned(
-            self.members.hosts.context(),
-            &self.config.cluster.or_default(),
-        ) {
+        if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.or_default()) {
             return Err(Failure::Permanent(problems));
         }
         // The cluster version rises a few seconds after the last old member has left.

@@ -12,7 +12,8 @@ const FORMAT: u32 = 1;
 pub(super) struct Baseline {
     /// Whether the resource has not been applied to this cluster yet.
     pub(super) is_creation: bool,
-    /// This run restores the cluster, so the plan announces that anything else in the backup is removed.
+    /// This run restores the cluster, so the plan announces that anything else in the backup is
+    /// removed.
     pub(super) is_restored: bool,
     pub(super) rules: Rules,
     /// The versions of the passwords that were last set.
@@ -24,11 +25,7 @@ impl Baseline {
         let id = change.config.cluster_id();
         let is_other_cluster = id.known().is_some() && id != change.prior.cluster_id();
         if change.is_creation() || is_other_cluster {
-            return Self {
-                is_creation: true,
-                is_restored,
-                ..Self::default()
-            };
+            return Self { is_creation: true, is_restored, ..Self::default() };
         }
         let before = Desired::read(&change.prior, &mut Problems::default()).unwrap_or_default();
         Self {
@@ -47,9 +44,7 @@ impl Baseline {
 
 /// The private state for observed rules.
 pub(super) fn store(rules: &Rules) -> Vec<u8> {
-    json!({ "format": FORMAT, "rules": rules })
-        .to_string()
-        .into_bytes()
+    json!({ "format": FORMAT, "rules": rules }).to_string().into_bytes()
 }
 
 fn load(private: &[u8]) -> Option<Rules> {

@@ -43,10 +43,9 @@ impl Members {
     pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Problems> {
         let mut diagnostics = values.nodes.check();
         match cluster_handle::identify(&values.cluster, &mut diagnostics) {
-            Some(cluster) if !diagnostics.has_errors() => Ok(Self {
-                hosts: Hosts::new(context, &values.nodes)?,
-                cluster,
-            }),
+            Some(cluster) if !diagnostics.has_errors() => {
+                Ok(Self { hosts: Hosts::new(context, &values.nodes)?, cluster })
+            }
             _ => Err(diagnostics),
         }
     }
@@ -54,8 +53,7 @@ impl Members {
     /// Gives up quickly on each host but the last, because any one of them can answer.
     pub(super) fn hurried(mut self) -> Self {
         let last = self.hosts.keys().last().cloned();
-        self.hosts
-            .shorten_connect_timeouts(|key| Some(key) != last.as_ref());
+        self.hosts.shorten_connect_timeouts(|key| Some(key) != last.as_ref());
         self
     }
 
@@ -83,9 +81,9 @@ impl Members {
                 continue;
             };
             let request = ReadRbacRequest { etcd: Some(query) };
-            let call = self.hosts.call(key, "ReadRbac", |mut client| async move {
-                client.read_rbac(request).await
-            });
+            let call = self
+                .hosts
+                .call(key, "ReadRbac", |mut client| async move { client.read_rbac(request).await });
             match call.await {
                 Ok(response) => return Ok((key, observed(response))),
                 Err(error) => failure = error,
@@ -104,10 +102,9 @@ impl Members {
         let request = |key: &NodeKey| {
             let mut request = ObserveRequest::default();
             if let Some(member) = self.cluster.members.get(key) {
-                request.files.push(FileQuery {
-                    path: member.configuration_file.clone(),
-                    content: true,
-                });
+                request
+                    .files
+                    .push(FileQuery { path: member.configuration_file.clone(), content: true });
                 request.certificates.push(CertificateQuery {
                     path: member.tls.certificate_file.clone(),
                     key_path: member.tls.key_file.clone(),
@@ -131,12 +128,7 @@ impl Members {
     ) -> Result<(), HostError> {
         let mut request = request(step);
         request.etcd = self.query(key);
-        if let Step::CreateUser {
-            user,
-            has_password: true,
-        }
-        | Step::SetPassword { user } = step
-        {
+        if let Step::CreateUser { user, has_password: true } | Step::SetPassword { user } = step {
             let password = config.password(user).ok_or_else(|| {
                 HostError::refused(
                     format!("the password of user {user:?} is null during the apply"),
@@ -145,9 +137,9 @@ impl Members {
             })?;
             password.clone_into(&mut request.password);
         }
-        let call = self.hosts.call(key, "ChangeRbac", |mut client| async move {
-            client.change_rbac(request).await
-        });
+        let call = self
+            .hosts
+            .call(key, "ChangeRbac", |mut client| async move { client.change_rbac(request).await });
         call.await.map(drop)
     }
 }
@@ -159,10 +151,7 @@ fn observed(response: ReadRbacResponse) -> Observed {
             etcd_permission::Access::Write => Access::Write,
             etcd_permission::Access::ReadWrite => Access::ReadWrite,
         },
-        keys: Keys {
-            key: permission.key,
-            range_end: permission.range_end,
-        },
+        keys: Keys { key: permission.key, range_end: permission.range_end },
     };
     let rules = Rules {
         is_enabled: response.is_enabled,
@@ -174,18 +163,10 @@ fn observed(response: ReadRbacResponse) -> Observed {
         roles: response
             .roles
             .into_iter()
-            .map(|role| {
-                (
-                    role.name,
-                    role.permissions.into_iter().map(permission).collect(),
-                )
-            })
+            .map(|role| (role.name, role.permissions.into_iter().map(permission).collect()))
             .collect(),
     };
-    Observed {
-        rules: rules.without_root(),
-        cluster_version: response.cluster_version,
-    }
+    Observed { rules: rules.without_root(), cluster_version: response.cluster_version }
 }
 
 /// The request for a step, without its member and password.
@@ -216,12 +197,9 @@ fn request(step: &Step) -> ChangeRbacRequest {
         Step::Enable => of(Action::Enable, "", ""),
         Step::CreateRole { role } => of(Action::CreateRole, "", role),
         Step::DeleteRole { role } => of(Action::DeleteRole, "", role),
-        Step::Grant { role, permission } | Step::Restrict { role, permission } => on_keys(
-            Action::GrantPermission,
-            role,
-            &permission.keys,
-            permission.access,
-        ),
+        Step::Grant { role, permission } | Step::Restrict { role, permission } => {
+            on_keys(Action::GrantPermission, role, &permission.keys, permission.access)
+        }
         Step::Revoke { role, keys } => {
             on_keys(Action::RevokePermission, role, keys, Access::ReadWrite)
         }

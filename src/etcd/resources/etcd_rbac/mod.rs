@@ -35,7 +35,8 @@ use crate::{
 };
 
 const READY: &str = "ready";
-const AFTER_RESTORE: &str = "after the restore, set the configured passwords, and correct every user and role that differs from the configuration";
+const AFTER_RESTORE: &str = "after the restore, set the configured passwords, and correct every \
+                             user and role that differs from the configuration";
 
 pub(crate) struct EtcdRbac(pub(crate) Arc<Shared>);
 
@@ -99,16 +100,8 @@ impl Resource<Config> for EtcdRbac {
             let cluster = values.cluster.known();
             cluster.is_some_and(|cluster| cluster.password_only_clients.is_true())
         };
-        if let Some(desired) = desired
-            .as_ref()
-            .filter(|_| is_password_only(&change.config))
-        {
-            check_password_only(
-                &what,
-                desired,
-                !is_password_only(&change.prior),
-                &mut problems,
-            );
+        if let Some(desired) = desired.as_ref().filter(|_| is_password_only(&change.config)) {
+            check_password_only(&what, desired, !is_password_only(&change.prior), &mut problems);
         }
         let mut steps = Vec::new();
         match &desired {
@@ -124,10 +117,11 @@ impl Resource<Config> for EtcdRbac {
             None if self.has_no_clients(&change.config) => {}
             None => {
                 problems.warning(
-                Path::NONE,
-                format!("{what}: clients may lose access"),
-                "Some users or roles are known only after apply, so the plan cannot list the changes.",
-            );
+                    Path::NONE,
+                    format!("{what}: clients may lose access"),
+                    "Some users or roles are known only after apply, so the plan cannot list the \
+                     changes.",
+                );
             }
         }
         // The steps differ if the cluster turns out to be a new one.
@@ -137,21 +131,14 @@ impl Resource<Config> for EtcdRbac {
             planned.reports.change_plan = Attr::unknown();
             planned.reports.status = Attr::unknown();
         } else if baseline.is_creation || !steps.is_empty() {
-            planned
-                .reports
-                .announce(&change.prior.reports, steps.clone());
+            planned.reports.announce(&change.prior.reports, steps.clone());
             planned.reports.status = READY.into();
         }
         let mut diagnostics = problems;
         if !change.is_creation() && planned.reports.change_plan.is_unknown() {
             computed::list_steps(&what, &steps, &mut diagnostics);
         }
-        Plan {
-            planned,
-            private: change.private,
-            identity: change.identity,
-            diagnostics,
-        }
+        Plan { planned, private: change.private, identity: change.identity, diagnostics }
     }
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {
@@ -167,8 +154,14 @@ impl Resource<Config> for EtcdRbac {
     async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
         let mut diagnostics = Problems::new();
         if current.state.enabled.known() != Some(&false) {
-            diagnostics.warning(Path::NONE, format!("{}: authentication stays enabled", current.state.what()), "Destroying this resource changes nothing in etcd, so all users keep their access.").hint("To disable \
-                 authentication, first apply enabled = false.");
+            diagnostics
+                .warning(
+                    Path::NONE,
+                    format!("{}: authentication stays enabled", current.state.what()),
+                    "Destroying this resource changes nothing in etcd, so all users keep their \
+                     access.",
+                )
+                .hint("To disable authentication, first apply enabled = false.");
         }
         (current.private, diagnostics)
     }
@@ -212,8 +205,8 @@ impl EtcdRbac {
             .is_ok_and(|context| unused::is_unused(&context, &values.cluster.or_default()))
     }
 
-    /// Reports which clients lose access. The cluster is asked for its version, and before a creation, which no refresh
-    /// precedes, for its rules.
+    /// Reports which clients lose access. The cluster is asked for its version, and before a
+    /// creation, which no refresh precedes, for its rules.
     async fn check(
         &self,
         change: &Change<Config>,
@@ -224,17 +217,16 @@ impl EtcdRbac {
         let (values, announced) = (&change.config, baseline.steps(desired));
         let is_known = values.cluster.is_wholly_known() && values.nodes.is_wholly_known();
         let mut observed = None;
-        // Core plans an update before a destroy, which may roll a migration back, so drift alone fails only the apply.
+        // Core plans an update before a destroy, which may roll a migration back, so drift alone
+        // fails only the apply.
         let is_edited = change.planned != change.prior && !announced.is_empty();
         if is_known && (baseline.is_creation || is_edited) {
             // The apply reports a cluster that is unreachable.
             observed = self.observe(values).await.ok();
         }
         let created = observed.as_ref().filter(|_| baseline.is_creation);
-        let (rules, what) = (
-            created.map_or(&baseline.rules, |observed| &observed.rules),
-            values.what(),
-        );
+        let (rules, what) =
+            (created.map_or(&baseline.rules, |observed| &observed.rules), values.what());
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
             && !ready(&self.0.get())
@@ -245,7 +237,12 @@ impl EtcdRbac {
         if !baseline.is_restored {
             check_announced(&what, &steps, &announced, baseline.is_creation, problems);
         } else if baseline.is_creation {
-            problems.warning(Path::NONE, format!("{what}: the restored rules will be replaced"), "Users, roles and permissions that are in the backup but not in this configuration are removed.");
+            problems.warning(
+                Path::NONE,
+                format!("{what}: the restored rules will be replaced"),
+                "Users, roles and permissions that are in the backup but not in this \
+                 configuration are removed.",
+            );
         }
         if !problems.has_errors() && !self.has_no_clients(values) {
             warn(&what, rules, &desired.rules, &steps, problems);
@@ -286,9 +283,7 @@ impl EtcdRbac {
 
     /// Finds the cluster as its own import would, and reads its rules.
     async fn find(&self, target: Import) -> Result<Outcome<Config>, Problems> {
-        let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0))
-            .import(target)
-            .await;
+        let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0)).import(target).await;
         let (mut cluster, mut diagnostics) = (found.state.unwrap_or_default(), found.diagnostics);
         if diagnostics.has_errors() {
             return Err(diagnostics);
@@ -304,14 +299,12 @@ impl EtcdRbac {
         };
         EtcdCluster::set_derived(&mut cluster, &desired);
 
-        let mut state = Config {
-            cluster: cluster.cluster,
-            nodes: cluster.common.nodes,
-            ..Config::default()
-        };
+        let mut state =
+            Config { cluster: cluster.cluster, nodes: cluster.common.nodes, ..Config::default() };
         state.reports.change_plan = Attr::Known(Vec::new());
         let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
-            let hint = "If authentication is enabled, first apply admin_user = \"root\" in the etcd_cluster.";
+            let hint = "If authentication is enabled, first apply admin_user = \"root\" in the \
+                        etcd_cluster.";
             Problem::error(format!("Cannot import {}", state.what()), why).with_hint(hint)
         })?;
         state.describe(&rules);

@@ -31,10 +31,8 @@ fn parse(text: &str) -> Result<String, &'static str> {
         Ok(x509_parser::public_key::PublicKey::RSA(key)) if key.modulus.len() < MIN_MODULUS_BYTES
     );
     if is_weak || request.verify_signature().is_err() {
-        return Err(
-            "Its signature is invalid, or its key is not RSA with at least 2048 bits, ECDSA on \
-             P-256 or P-384, or Ed25519. Create the request again.",
-        );
+        return Err("Its signature is invalid, or its key is not RSA with at least 2048 bits, \
+                    ECDSA on P-256 or P-384, or Ed25519. Create the request again.");
     }
     Ok(pem("CERTIFICATE REQUEST", &der))
 }
@@ -53,11 +51,7 @@ mod tests {
         let good = pem("CERTIFICATE REQUEST", &der);
         assert_eq!(parse(&good.replace('\n', "\r\n")), Ok(good.clone()));
         *der.last_mut().expect("a signature") ^= 1;
-        for bad in [
-            pem("CERTIFICATE REQUEST", &der),
-            good + &key.serialize_pem(),
-            String::new(),
-        ] {
+        for bad in [pem("CERTIFICATE REQUEST", &der), good + &key.serialize_pem(), String::new()] {
             assert!(parse(&bad).is_err(), "{bad}");
         }
     }

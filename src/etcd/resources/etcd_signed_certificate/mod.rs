@@ -52,20 +52,12 @@ fn order(config: &Config) -> Result<Order, Problems> {
         ignores_requested_names: true,
         ..SignRequest::default()
     };
-    Ok(Order {
-        cluster: cluster.name,
-        ca,
-        request,
-    })
+    Ok(Order { cluster: cluster.name, ca, request })
 }
 
 impl EtcdSignedCertificate {
     async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Problems> {
-        let Order {
-            cluster,
-            ca,
-            mut request,
-        } = order(&state)?;
+        let Order { cluster, ca, mut request } = order(&state)?;
         let id = state.id.cloned().unwrap_or_else(new_id);
         request.serial = planner::revocation::serial(&id).unwrap_or_default();
         let failed = |why: &str, hint: &str| {
@@ -90,10 +82,8 @@ impl EtcdSignedCertificate {
         let ends_ms = chain.iter().map(|one| one.not_after_ms).min();
         let schedule = Schedule::of(begins_ms.unwrap_or_default(), ends_ms.unwrap_or_default());
         if schedule.status(now_ms()) != READY {
-            let why = format!(
-                "a new certificate of CA {name} would expire at {}",
-                schedule.expires_at
-            );
+            let why =
+                format!("a new certificate of CA {name} would expire at {}", schedule.expires_at);
             let hint = "renew the CA's intermediate, or correct the clock of its host.";
             return Err(failed(&why, hint).into());
         }
@@ -150,10 +140,7 @@ impl Resource<Config> for EtcdSignedCertificate {
         let is_known = config.unknown_inputs().is_empty();
         let refused = is_known.then(|| order(config).err()).flatten();
         let mut found = refused.unwrap_or_default();
-        found.extend(revocation::check_cluster(
-            &config.revoke_on_destroy,
-            &config.cluster,
-        ));
+        found.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
         Plan {
             planned: change.planned,
             private: change.private,
@@ -177,23 +164,15 @@ impl Resource<Config> for EtcdSignedCertificate {
 
     async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
         let state = current.state;
-        (
-            current.private,
-            revocation::announce(&state.revoke_on_destroy, &state.cluster),
-        )
+        (current.private, revocation::announce(&state.revoke_on_destroy, &state.cluster))
     }
 
     async fn delete(&self, current: Current<Config>) -> Outcome<Config> {
         let state = &current.state;
         let result = match ready(&self.0.get()) {
             Ok(context) => {
-                revocation::revoke(
-                    &context,
-                    &state.revoke_on_destroy,
-                    &state.cluster,
-                    &state.id,
-                )
-                .await
+                revocation::revoke(&context, &state.revoke_on_destroy, &state.cluster, &state.id)
+                    .await
             }
             Err(diagnostics) => Err(diagnostics),
         };

@@ -55,11 +55,7 @@ impl HostAccess {
         let problem = |node: &NodeConfig| {
             let reason = self.reachable_target(node, results).err()?;
             let sentence = format!("{} is unreachable: {reason}", node.host);
-            Some(Symptom::new(
-                Health::Unknown,
-                Cause::HostsUnreachable,
-                sentence,
-            ))
+            Some(Symptom::new(Health::Unknown, Cause::HostsUnreachable, sentence))
         };
         hosts.iter().filter_map(problem).collect()
     }

@@ -37,11 +37,7 @@ pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
     } in parts.iter().map(|part| part.request.clone())
     {
         for file in files {
-            match merged
-                .files
-                .iter_mut()
-                .find(|other| other.path == file.path)
-            {
+            match merged.files.iter_mut().find(|other| other.path == file.path) {
                 Some(other) => other.content |= file.content,
                 None => merged.files.push(file),
             }
@@ -77,8 +73,9 @@ fn extend_unique<T: PartialEq>(merged: &mut Vec<T>, more: Vec<T>) {
     }
 }
 
-/// Returns the response for each part. Members and CAs are matched by their order in the request, and all other facts
-/// by name. Of the large facts, a part gets only its own, or memory would grow with the square of the number of clusters.
+/// Returns the response for each part. Members and CAs are matched by their order in the request,
+/// and all other facts by name. Of the large facts, a part gets only its own, or memory would grow
+/// with the square of the number of clusters.
 pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, HostResult)> {
     let (mut etcd, mut cas) = match &mut result {
         Ok(response) => (
@@ -106,10 +103,7 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
             }),
             units: matching(&large.units, |fact| request.units.contains(&fact.name)),
             certificates: matching(&large.certificates, |fact| {
-                request
-                    .certificates
-                    .iter()
-                    .any(|query| query.path == fact.path)
+                request.certificates.iter().any(|query| query.path == fact.path)
             }),
             owners: matching(&large.owners, |fact| request.owners.contains(&fact.owner)),
             etcd: etcd.by_ref().take(part.request.etcd.len()).collect(),
@@ -122,11 +116,7 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
 }
 
 fn matching<T: Clone>(facts: &[T], is_requested: impl Fn(&T) -> bool) -> Vec<T> {
-    facts
-        .iter()
-        .filter(|fact| is_requested(fact))
-        .cloned()
-        .collect()
+    facts.iter().filter(|fact| is_requested(fact)).cloned().collect()
 }
 
 #[cfg(test)]
@@ -150,48 +140,30 @@ mod tests {
 
     #[test]
     fn each_resource_gets_only_the_files_that_it_requested() {
-        let files = ["/a", "/b"].map(|path| FileFact {
-            path: path.to_owned(),
-            ..FileFact::default()
-        });
-        let response = ObserveResponse {
-            files: files.to_vec(),
-            ..ObserveResponse::default()
-        };
+        let files =
+            ["/a", "/b"].map(|path| FileFact { path: path.to_owned(), ..FileFact::default() });
+        let response = ObserveResponse { files: files.to_vec(), ..ObserveResponse::default() };
         let parts = vec![part(0, "/a", false, 0), part(1, "/b", false, 0)];
         let results = split(parts, Ok(response)).into_iter();
-        let found: Vec<_> = results
-            .map(|(_, result)| result.expect("a response").files)
-            .collect();
+        let found: Vec<_> = results.map(|(_, result)| result.expect("a response").files).collect();
         assert_eq!(found, files.map(|file| vec![file]));
     }
 
     #[test]
     fn merges_requests_and_returns_each_resource_its_own_members() {
-        let parts = vec![
-            part(0, "/a", false, 1),
-            part(1, "/a", true, 0),
-            part(2, "/b", false, 2),
-        ];
+        let parts = vec![part(0, "/a", false, 1), part(1, "/a", true, 0), part(2, "/b", false, 2)];
         let merged = merge(&parts);
         assert_eq!(merged.files.len(), 2);
         assert!(merged.files[0].content, "one request needs the content");
-        let fact = |id| EtcdFact {
-            member_id: id,
-            ..EtcdFact::default()
-        };
-        let response = ObserveResponse {
-            etcd: vec![fact(1), fact(2), fact(3)],
-            ..ObserveResponse::default()
-        };
+        let fact = |id| EtcdFact { member_id: id, ..EtcdFact::default() };
+        let response =
+            ObserveResponse { etcd: vec![fact(1), fact(2), fact(3)], ..ObserveResponse::default() };
         let ids = |result: HostResult| {
             let etcd = result.expect("a response").etcd.into_iter();
             etcd.map(|fact| fact.member_id).collect::<Vec<_>>()
         };
         let results = split(parts, Ok(response)).into_iter();
-        let results: Vec<_> = results
-            .map(|(part, result)| (part.resource, ids(result)))
-            .collect();
+        let results: Vec<_> = results.map(|(part, result)| (part.resource, ids(result))).collect();
         assert_eq!(results, [(0, vec![1]), (1, vec![]), (2, vec![2, 3])]);
     }
 }

@@ -20,27 +20,28 @@ use crate::context::Shared;
 
 pub(crate) struct EtcdStatus(pub(crate) Arc<Shared>);
 
-/// Reports the current health of clusters and CAs, for `check` blocks and dashboards. An unreachable host is
-/// reported as a problem and does not fail the read.
+/// Reports the current health of clusters and CAs, for `check` blocks and dashboards. An
+/// unreachable host is reported as a problem and does not fail the read.
 ///
 /// ~> These values change on every read. Using them in a resource causes a perpetual diff.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
-    /// Hostnames or IP addresses. Every resource that this provider manages on one of these hosts is reported,
-    /// including its nodes on other hosts.
+    /// Hostnames or IP addresses. Every resource that this provider manages on one of these hosts
+    /// is reported, including its nodes on other hosts.
     hosts: List<String>,
     /// The name of the provider's `ssh_profile` block to use for `hosts`.
     #[tf(optional)]
     ssh_profile: Attr<String>,
-    /// The worst health of all clusters and CAs: `ready`, `warning` (available, but needs attention), `unknown`
-    /// (unreachable, or nothing was found) or `critical` (unavailable, or about to be).
+    /// The worst health of all clusters and CAs: `ready`, `warning` (available, but needs
+    /// attention), `unknown` (unreachable, or nothing was found) or `critical` (unavailable, or
+    /// about to be).
     #[tf(computed)]
     health: Attr<String>,
     /// All problems, most severe first. Each starts with the name of its resource or host.
     #[tf(computed)]
     problems: List<String>,
-    /// The status of each cluster, keyed by name. If several clusters have the same name, their keys are `NAME/ID`,
-    /// where `ID` is the `id` of the resource.
+    /// The status of each cluster, keyed by name. If several clusters have the same name, their
+    /// keys are `NAME/ID`, where `ID` is the `id` of the resource.
     #[tf(computed, nested)]
     clusters: Map<ClusterStatus>,
     /// The report as plain-text tables, as `terraform-provider-etcd status` prints it.
@@ -71,11 +72,13 @@ struct ClusterStatus {
     quota_bytes: Attr<i64>,
     /// The active etcd alarms, such as `NOSPACE`.
     alarms: List<String>,
-    /// The earliest expiry time of the cluster's certificates, in RFC 3339 format, or `null` if unknown.
+    /// The earliest expiry time of the cluster's certificates, in RFC 3339 format, or `null` if
+    /// unknown.
     certificates_expire_at: Attr<String>,
     /// When the latest backup was verified, in RFC 3339 format, or `null` if there is none.
     last_backup_at: Attr<String>,
-    /// The time of the newest delta for point-in-time recovery, in RFC 3339 format, or `null` if there is none.
+    /// The time of the newest delta for point-in-time recovery, in RFC 3339 format, or `null` if
+    /// there is none.
     recovery_point_at: Attr<String>,
     /// Differences between the last applied configuration and the hosts.
     drift: List<String>,
@@ -83,7 +86,8 @@ struct ClusterStatus {
     problems: List<String>,
 }
 
-/// The map key for each name and ID. A shared name is never a key, because a check could pass for the wrong cluster.
+/// The map key for each name and ID. A shared name is never a key, because a check could pass for
+/// the wrong cluster.
 fn keys(clusters: &[(&str, &str)]) -> Vec<String> {
     let key = |(name, id): &(&str, &str)| match clusters
         .iter()
@@ -156,11 +160,8 @@ impl DataSource<Config> for EtcdStatus {
         };
         let access = HostAccess::from_context(&context);
         let fleet = Survey::run(&access, &scope, Depth::Status).await.fleet();
-        let names: Vec<_> = fleet
-            .clusters
-            .iter()
-            .map(|cluster| (&*cluster.name, &*cluster.id))
-            .collect();
+        let names: Vec<_> =
+            fleet.clusters.iter().map(|cluster| (&*cluster.name, &*cluster.id)).collect();
         let clusters = fleet.clusters.iter().map(ClusterStatus::new);
         let state = Config {
             health: fleet.health.as_str().into(),

@@ -1,4 +1,5 @@
-//! Observes clusters and CAs for the `status` and `doctor` commands and for the `etcd_status` data source.
+//! Observes clusters and CAs for the `status` and `doctor` commands and for the `etcd_status` data
+//! source.
 
 mod access;
 mod batch;

@@ -44,16 +44,10 @@ pub(crate) enum Desired {
 }
 
 fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
-    // The provider block's checksums are not in the state, so binaries are not compared with them here.
-    let read = K::read(
-        &K::Config::of(values),
-        &Archives::default(),
-        &mut Problems::new(),
-    );
-    Some(Resource {
-        desired: wrap(Box::new(read.desired?)),
-        nodes: read.nodes.entries,
-    })
+    // The provider block's checksums are not in the state, so binaries are not compared with them
+    // here.
+    let read = K::read(&K::Config::of(values), &Archives::default(), &mut Problems::new());
+    Some(Resource { desired: wrap(Box::new(read.desired?)), nodes: read.nodes.entries })
 }
 
 impl Resource {

@@ -12,7 +12,8 @@ const VERSION: u64 = 4;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(
-        "the state is encrypted. Decrypt it with OpenTofu: tofu state pull | terraform-provider-etcd status --state -"
+        "the state is encrypted. Decrypt it with OpenTofu: tofu state pull | \
+         terraform-provider-etcd status --state -"
     )]
     Encrypted,
     #[error("the content is not an OpenTofu or Terraform state")]
@@ -116,10 +117,7 @@ mod tests {
             resources_in_state(state.to_string().as_bytes())
         };
         let found = state(resource("etcd_step_ca", &ca)).expect("a state");
-        assert_eq!(
-            found[0].identity(),
-            ("etcd_step_ca/main".to_owned(), "0123".to_owned())
-        );
+        assert_eq!(found[0].identity(), ("etcd_step_ca/main".to_owned(), "0123".to_owned()));
         assert_eq!(found[0].nodes["1"].host, "10.0.1.10");
         let others = state(resource("aws_instance", &ca)).expect("a state");
         assert!(others.is_empty());

@@ -1,4 +1,5 @@
-//! Observes all resources in scope with two calls per host: one lists its resources, and one collects their facts.
+//! Observes all resources in scope with two calls per host: one lists its resources, and one
+//! collects their facts.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -49,18 +50,13 @@ pub(crate) struct Survey {
 impl Survey {
     /// Observes all hosts concurrently.
     pub(crate) async fn run(access: &HostAccess, scope: &Scope, depth: Depth) -> Self {
-        let nodes = scope
-            .resources
-            .iter()
-            .flat_map(|resource| resource.nodes.values());
+        let nodes = scope.resources.iter().flat_map(|resource| resource.nodes.values());
         let request = ObserveRequest {
             whole_ledger: true,
             log_lines: RECENT_OPERATIONS,
             ..ObserveRequest::default()
         };
-        let ledgers = access
-            .observe_all(nodes.chain(&scope.hosts), &request)
-            .await;
+        let ledgers = access.observe_all(nodes.chain(&scope.hosts), &request).await;
         let mut resources = scope.resources.clone();
         resources.extend(additional_resources(scope, &ledgers));
         let observed = observe(access, &resources, &ledgers, depth).await;
@@ -77,11 +73,7 @@ impl Survey {
         for (resource, observed) in &self.resources {
             match &resource.desired {
                 Desired::Cluster(desired) => {
-                    clusters.push(Cluster::new(
-                        desired,
-                        observed,
-                        &self.dependents(&desired.id),
-                    ));
+                    clusters.push(Cluster::new(desired, observed, &self.dependents(&desired.id)));
                 }
                 Desired::Authority(desired) => authorities.push(Authority::new(desired, observed)),
                 Desired::Schedule(_) | Desired::Client(_) => {}
@@ -90,10 +82,7 @@ impl Survey {
         let mut problems = self.unreachable_hosts.clone();
         // Dependents whose cluster is out of scope have no row to appear in.
         for (resource, observed) in &self.resources {
-            if clusters
-                .iter()
-                .all(|cluster| resource.cluster_id() != Some(&cluster.id))
-            {
+            if clusters.iter().all(|cluster| resource.cluster_id() != Some(&cluster.id)) {
                 let dependent = resource.dependent(observed).into_iter();
                 problems.extend(dependent.flat_map(|dependent| dependent.problems));
             }
@@ -142,20 +131,15 @@ impl Survey {
     }
 }
 
-/// Resources that are in the ledgers but not in the given states. If hosts were named, all of them are returned.
-/// Otherwise only the dependents of the states' clusters are, which may be managed in another state.
+/// Resources that are in the ledgers but not in the given states. If hosts were named, all of them
+/// are returned. Otherwise only the dependents of the states' clusters are, which may be managed in
+/// another state.
 fn additional_resources(scope: &Scope, ledgers: &HostResults) -> Vec<Resource> {
     let mut known: BTreeSet<_> = scope.resources.iter().map(Resource::identity).collect();
-    let clusters: BTreeSet<&str> = scope
-        .resources
-        .iter()
-        .filter_map(Resource::cluster_id)
-        .collect();
-    let mut owners: Vec<&OwnerFact> = ledgers
-        .values()
-        .flatten()
-        .flat_map(|host| &host.owners)
-        .collect();
+    let clusters: BTreeSet<&str> =
+        scope.resources.iter().filter_map(Resource::cluster_id).collect();
+    let mut owners: Vec<&OwnerFact> =
+        ledgers.values().flatten().flat_map(|host| &host.owners).collect();
     owners.sort_by(|one, other| (&one.owner, &one.id).cmp(&(&other.owner, &other.id)));
     let mut additional = Vec::new();
     for owner in owners {
@@ -167,9 +151,7 @@ fn additional_resources(scope: &Scope, ledgers: &HostResults) -> Vec<Resource> {
         let Some(resource) = recorded.and_then(|one| Resource::read(&one.kind, &one.values)) else {
             continue;
         };
-        let is_dependent = resource
-            .cluster_id()
-            .is_some_and(|id| clusters.contains(id));
+        let is_dependent = resource.cluster_id().is_some_and(|id| clusters.contains(id));
         if !scope.hosts.is_empty() || is_dependent {
             known.insert(identity);
             additional.push(resource);

@@ -10,20 +10,15 @@ use crate::{
     remote::facts::{Facts, architectures},
 };
 
-/// Reports the archives that are missing for the architectures of these hosts. Other failures may be transient, and the
-/// apply retries them.
+/// Reports the archives that are missing for the architectures of these hosts. Other failures may
+/// be transient, and the apply retries them.
 pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Problems) {
     let downloads = &target.hosts.context().downloads;
     for architecture in architectures(hosts) {
-        for (project, version) in [
-            (Project::StepCa, version::STEP_CA),
-            (Project::Step, version::STEP),
-        ] {
-            let release = Release {
-                project,
-                version,
-                architecture,
-            };
+        for (project, version) in
+            [(Project::StepCa, version::STEP_CA), (Project::Step, version::STEP)]
+        {
+            let release = Release { project, version, architecture };
             let checksum = target.desired.archives.expected(&release);
             if let Err(error @ (Error::NoSuchRelease { .. } | Error::Unverified { .. })) =
                 downloads.offers(&release, checksum.as_ref()).await

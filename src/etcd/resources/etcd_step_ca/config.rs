@@ -35,13 +35,11 @@ pub(super) fn read(
     Read {
         nodes: nodes.clone(),
         issuer: None,
-        desired: desired
-            .filter(|_| !diagnostics.has_errors())
-            .map(|desired| Desired {
-                root: root.and_then(|mut found| found.pop()),
-                record: record(config),
-                ..desired
-            }),
+        desired: desired.filter(|_| !diagnostics.has_errors()).map(|desired| Desired {
+            root: root.and_then(|mut found| found.pop()),
+            record: record(config),
+            ..desired
+        }),
     }
 }
 
@@ -56,14 +54,8 @@ mod tests {
 
     #[test]
     fn rejects_a_fractional_port_instead_of_using_the_default() {
-        let node = NodeConfig {
-            host: "10.0.1.10".to_owned(),
-            ..NodeConfig::default()
-        };
-        let mut config = Config {
-            active_node: "1".into(),
-            ..Config::default()
-        };
+        let node = NodeConfig { host: "10.0.1.10".to_owned(), ..NodeConfig::default() };
+        let mut config = Config { active_node: "1".into(), ..Config::default() };
         config.common.name = "main".into();
         config.common.nodes = [("1".to_owned(), node)].into_iter().collect();
         let parse = |port: Value| {

@@ -75,12 +75,12 @@ fn still_serves(desired: &Desired, served: &[String]) -> Problem {
     Problem::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
         "Without the CA, their certificates cannot be renewed, and they stop working when the \
-             certificates expire. Nothing was changed.",
+         certificates expire. Nothing was changed.",
     )
     .with_hint(format!(
-        "Destroy them first. Import a \
-             cluster that is not in any state with the ID NAME@HOST,HOST. If they no longer \
-             exist, remove their names from {}/consumers.json on the CA's host.",
+        "Destroy them first. Import a cluster that is not in any state with the ID \
+         NAME@HOST,HOST. If they no longer exist, remove their names from {}/consumers.json on \
+         the CA's host.",
         planner_ca::directory(desired.instance.as_ref())
     ))
 }

@@ -41,8 +41,8 @@ impl Kind for EtcdStepCa {
 
     const POSSIBLE_EFFECT: &'static str = "restart step-ca";
 
-    const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
-         this CA.";
+    const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access \
+                                          to everything that still trusts this CA.";
 
     fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, archives, diagnostics)
@@ -55,10 +55,7 @@ impl Kind for EtcdStepCa {
 
     fn check_configuration(config: &Config) -> Problems {
         let mut problems = Problems::new();
-        problems.extend_in(
-            Config::RESTORE,
-            config.restore.or_default().source.check_access_keys(),
-        );
+        problems.extend_in(Config::RESTORE, config.restore.or_default().source.check_access_keys());
         problems
     }
 
@@ -115,8 +112,9 @@ impl Kind for EtcdStepCa {
             return next;
         };
         format!(
-            "{next}\nIf {previous} has already been stopped, no certificate is renewed now. To return to it, run on \
-             {}\n  sudo systemctl disable --now {}; sudo systemctl enable --now {previous}",
+            "{next}\nIf {previous} has already been stopped, no certificate is renewed now. To \
+             return to it, run on {}\n  sudo systemctl disable --now {}; sudo systemctl enable \
+             --now {previous}",
             desired.label(&desired.active),
             planner::etcd_step_ca::unit(desired.instance.as_ref())
         )
@@ -127,19 +125,16 @@ impl Kind for EtcdStepCa {
             return Problems::new();
         };
         let detail = format!(
-            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its keys stay on \
-             the hosts, even with delete_data."
+            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its \
+             keys stay on the hosts, even with delete_data."
         );
         let hint = format!(
-            "To return to that CA, run `systemctl enable --now {unit}` on \
-             its former active host after the destroy."
+            "To return to that CA, run `systemctl enable --now {unit}` on its former active host \
+             after the destroy."
         );
-        Problem::warning(
-            "Destroying the CA does not restart the one that it took over",
-            detail,
-        )
-        .with_hint(hint)
-        .into()
+        Problem::warning("Destroying the CA does not restart the one that it took over", detail)
+            .with_hint(hint)
+            .into()
     }
 
     async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Problems {

@@ -49,10 +49,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
 /// Adds the files that a creation imports.
 pub(super) fn add_import(desired: &Desired, request: &mut ObserveRequest) {
     if let Some(Import::Files { certificate, key }) = &desired.origin.import {
-        request.files.push(FileQuery {
-            path: certificate.clone(),
-            content: true,
-        });
+        request.files.push(FileQuery { path: certificate.clone(), content: true });
         request.certificates.push(CertificateQuery {
             path: certificate.clone(),
             key_path: key.clone(),

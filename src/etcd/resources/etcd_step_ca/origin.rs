@@ -72,12 +72,7 @@ pub(super) fn check_import(view: &View, config: &Config) -> Problems {
                     &view.desired.dns_names(),
                     &mut problems,
                 );
-                check_period(
-                    Config::IMPORT_CERTIFICATE_FILE,
-                    &found,
-                    now_ms,
-                    &mut problems,
-                );
+                check_period(Config::IMPORT_CERTIFICATE_FILE, &found, now_ms, &mut problems);
             }
         }
         None => {}
@@ -88,18 +83,16 @@ pub(super) fn check_import(view: &View, config: &Config) -> Problems {
 /// What the helper is to import. `None` once the CA exists, so that the key is sent only once.
 pub(super) fn import(desired: &Desired, config: &Config) -> Option<CaImport> {
     let import = desired.origin.import.as_ref();
-    Some(
-        match import.filter(|_| desired.root_fingerprint.is_none())? {
-            Import::Inline(certificate) => CaImport {
-                certificate_pem: certificate.pem.clone(),
-                key_pem: normalize_pem(&config.import_key.or_default()),
-                ..CaImport::default()
-            },
-            Import::Files { certificate, key } => CaImport {
-                certificate_path: certificate.clone(),
-                key_path: key.clone(),
-                ..CaImport::default()
-            },
+    Some(match import.filter(|_| desired.root_fingerprint.is_none())? {
+        Import::Inline(certificate) => CaImport {
+            certificate_pem: certificate.pem.clone(),
+            key_pem: normalize_pem(&config.import_key.or_default()),
+            ..CaImport::default()
         },
-    )
+        Import::Files { certificate, key } => CaImport {
+            certificate_path: certificate.clone(),
+            key_path: key.clone(),
+            ..CaImport::default()
+        },
+    })
 }

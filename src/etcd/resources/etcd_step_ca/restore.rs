@@ -29,10 +29,9 @@ async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
     )
     .await?;
     match backup.manifest.as_ref().zip(id) {
-        Some((manifest, id)) if manifest.cluster_id != id => Err(Error::Config(format!(
-            "{} is not a backup of the root in the state",
-            backup.name
-        ))),
+        Some((manifest, id)) if manifest.cluster_id != id => {
+            Err(Error::Config(format!("{} is not a backup of the root in the state", backup.name)))
+        }
         _ => Ok(backup),
     }
 }
@@ -63,7 +62,8 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
     }
 }
 
-/// Decrypts the backup, and encrypts it to the recipient that a helper has offered. The helper verifies the content.
+/// Decrypts the backup, and encrypts it to the recipient that a helper has offered. The helper
+/// verifies the content.
 pub(super) async fn seal(
     desired: &Desired,
     config: &Config,
@@ -73,10 +73,7 @@ pub(super) async fn seal(
         .await
         .map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
     let ((content, feeding), mut archive) = (backup.read().await?, Vec::with_capacity(MAX_BYTES));
-    let read = content
-        .take(MAX_BYTES as u64)
-        .read_to_end(&mut archive)
-        .await;
+    let read = content.take(MAX_BYTES as u64).read_to_end(&mut archive).await;
     let archive = Zeroizing::new(archive);
     if let Some(why) = feeding
         .await

@@ -34,10 +34,8 @@ pub(super) fn set_observed(state: &mut Config, desired: &Desired, observed: &Obs
             let request = Some(ca.request_pem.as_str()).filter(|pem| !pem.is_empty());
             state.intermediate_csr = request.into();
         }
-        let desired = Desired {
-            root_fingerprint: Some(ca.root_fingerprint.clone()),
-            ..desired.clone()
-        };
+        let desired =
+            Desired { root_fingerprint: Some(ca.root_fingerprint.clone()), ..desired.clone() };
         set_derived(state, &desired);
     }
     computed::report(

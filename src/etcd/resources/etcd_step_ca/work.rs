@@ -94,10 +94,7 @@ pub(super) async fn run(job: Job<'_, EtcdStepCa>, limits: Limits) -> RunResult {
 impl CaWork<'_> {
     /// Observes all reachable nodes, and fails with the first error.
     async fn observe_all(&self) -> Result<Observed, HostError> {
-        let reachable = self
-            .hosts
-            .keys()
-            .filter(|key| !self.unreachable.contains(*key));
+        let reachable = self.hosts.keys().filter(|key| !self.unreachable.contains(*key));
         let observations = reachable.map(|key| async move {
             let observation = self.hosts.observe(key, observe::request(self.desired));
             (key, timeout(OBSERVE_TIMEOUT, observation).await)
@@ -160,7 +157,8 @@ impl CaWork<'_> {
         Ok(Ensure::Added)
     }
 
-    /// Writes the manifest of a step. After a takeover, the port is claimed only when the previous unit has stopped.
+    /// Writes the manifest of a step. After a takeover, the port is claimed only when the previous
+    /// unit has stopped.
     async fn record(
         &self,
         key: &NodeKey,
@@ -179,17 +177,15 @@ impl CaWork<'_> {
             unit: unit.to_owned(),
             ca_directory: planner_ca::directory(self.desired.instance.as_ref()),
         };
-        let retired = self.hosts.call(key, "RetireCa", |mut client| async move {
-            client.retire_ca(request).await
-        });
+        let retired = self
+            .hosts
+            .call(key, "RetireCa", |mut client| async move { client.retire_ca(request).await });
         Ok(ensured(retired.await?.outcome()))
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine = held(&self.last)
-            .host(key)
-            .map(|host| host.architecture.clone())
-            .unwrap_or_default();
+        let machine =
+            held(&self.last).host(key).map(|host| host.architecture.clone()).unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
@@ -204,7 +200,8 @@ impl CaWork<'_> {
         Ok(installed.ensure)
     }
 
-    /// Copies the CA's keys from another node, or else from the backup, encrypted to the receiving helper.
+    /// Copies the CA's keys from another node, or else from the backup, encrypted to the receiving
+    /// helper.
     async fn copy(&self, key: &NodeKey, from: Option<&NodeKey>) -> Result<Ensure, HostError> {
         let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
             client.offer_key(OfferKeyRequest {}).await
@@ -212,18 +209,13 @@ impl CaWork<'_> {
         let directory = planner_ca::directory(self.desired.instance.as_ref());
         let recipient = offered.await?.recipient;
         let sealed = if let Some(from) = from {
-            let request = SealCaRequest {
-                ca_directory: directory.clone(),
-                recipient,
-            };
-            let sealed = self.hosts.call(from, "SealCa", |mut client| async move {
-                client.seal_ca(request).await
-            });
+            let request = SealCaRequest { ca_directory: directory.clone(), recipient };
+            let sealed = self
+                .hosts
+                .call(from, "SealCa", |mut client| async move { client.seal_ca(request).await });
             sealed.await?.sealed
         } else {
-            Box::pin(restore::seal(self.desired, self.config, recipient))
-                .await?
-                .into()
+            Box::pin(restore::seal(self.desired, self.config, recipient)).await?.into()
         };
         let request = PlaceCaRequest {
             owner: self.owner(),
@@ -232,16 +224,15 @@ impl CaWork<'_> {
             root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
             sealed,
         };
-        let placed = self.hosts.call(key, "PlaceCa", |mut client| async move {
-            client.place_ca(request).await
-        });
+        let placed = self
+            .hosts
+            .call(key, "PlaceCa", |mut client| async move { client.place_ca(request).await });
         Ok(ensured(placed.await?.outcome()))
     }
 
     /// Makes a node active or a standby.
     async fn set_role(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        self.record(key, step, self.desired.previous_unit.is_some())
-            .await?;
+        self.record(key, step, self.desired.previous_unit.is_some()).await?;
         if planner_ca::stops(self.desired, step) {
             for verb in [Verb::Disable, Verb::Stop] {
                 control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
@@ -279,12 +270,12 @@ impl CaWork<'_> {
             import: origin::import(desired, self.config).filter(|_| !is_copy),
             signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
         };
-        let response = self
-            .hosts
-            .call(key, "InitialiseCa", |mut client| async move {
-                client.initialise_ca(request).await
-            })
-            .await?;
+        let response =
+            self.hosts
+                .call(key, "InitialiseCa", |mut client| async move {
+                    client.initialise_ca(request).await
+                })
+                .await?;
         Ok(ensured(response.outcome()))
     }
 
@@ -297,16 +288,12 @@ impl CaWork<'_> {
 
     async fn start(&self, key: &NodeKey, step: &Step, verb: Verb) -> Result<Ensure, HostError> {
         let done = control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
-        self.record(key, step, self.desired.previous_unit.is_some())
-            .await?;
+        self.record(key, step, self.desired.previous_unit.is_some()).await?;
         Ok(done)
     }
 
     async fn healthy(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let response = self
-            .hosts
-            .observe(key, observe::request(self.desired))
-            .await?;
+        let response = self.hosts.observe(key, observe::request(self.desired)).await?;
         let fact = response.cas.into_iter().next().unwrap_or_default();
         if fact.healthy {
             return Ok(Ensure::NotNeeded);
@@ -346,11 +333,7 @@ impl Work for CaWork<'_> {
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
         steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
         *held(&self.last) = observed;
-        Ok(Next {
-            wave: planner_ca::wave(self.desired, &steps),
-            left: steps,
-            blocked,
-        })
+        Ok(Next { wave: planner_ca::wave(self.desired, &steps), left: steps, blocked })
     }
 
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
@@ -371,15 +354,7 @@ impl Work for CaWork<'_> {
                 ensure(self.hosts, node, request).await
             }
             Step::EnableUnit { node } => {
-                control(
-                    self.hosts,
-                    node,
-                    &self.owner(),
-                    &self.unit(),
-                    Verb::Enable,
-                    true,
-                )
-                .await
+                control(self.hosts, node, &self.owner(), &self.unit(), Verb::Enable, true).await
             }
             Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
             Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
@@ -401,10 +376,7 @@ impl Work for CaWork<'_> {
         else {
             return None;
         };
-        Some(requests::journal(
-            &self.unit(),
-            &self.hosts.target(node).host,
-        ))
+        Some(requests::journal(&self.unit(), &self.hosts.target(node).host))
     }
 
     fn retry(&self, error: &HostError) -> Retry {

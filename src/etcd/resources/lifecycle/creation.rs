@@ -28,14 +28,11 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
     }
 }
 
-/// Refuses to replace a protected object. Core plans the new object with the private state of the old one, so this works
-/// even if the new one has other hosts, or values that are not known yet.
+/// Refuses to replace a protected object. Core plans the new object with the private state of the
+/// old one, so this works even if the new one has other hosts, or values that are not known yet.
 pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Problems {
     let known = Observed::load(private).ok().flatten().unwrap_or_default();
-    let mut owners = known
-        .hosts
-        .values()
-        .filter_map(|host| host.known()?.owner.as_ref());
+    let mut owners = known.hosts.values().filter_map(|host| host.known()?.owner.as_ref());
     let replaced = ready(setup)
         .ok()
         .and_then(|context| owners.find_map(|owner| context.in_state.get(&owner.id)));
@@ -75,8 +72,7 @@ pub(crate) fn take_ports(
         if !hosts.context().names.take(When::Planned, &claim, names) {
             let error = Problem::error(
                 format!("Two resources use port {port}"),
-                "Another new resource in this configuration uses the same port on the same \
-                 hosts.",
+                "Another new resource in this configuration uses the same port on the same hosts.",
             )
             .with_hint("Give each resource its own ports.");
             diagnostics.push(error.at(*attribute));
@@ -111,10 +107,7 @@ fn duplicate_name(owner: &str) -> Problem {
          would own the same files, and destroying one would destroy the other. Nothing was \
          changed.",
     )
-    .with_hint(
-        "Give each resource a unique name, such as name = each.key with \
-         for_each.",
-    )
+    .with_hint("Give each resource a unique name, such as name = each.key with for_each.")
     .at(Common::NAME)
 }
 
@@ -141,8 +134,8 @@ fn replaced(
         format!(
             "If this is a replacement, the existing one is destroyed first, and delete_data \
              decides whether its data is deleted or moved aside. If you meant to add a second \
-             resource, the apply will fail: give it a name other than {name}. If you have \
-             renamed the resource, add a `moved` block instead."
+             resource, the apply will fail: give it a name other than {name}. If you have renamed \
+             the resource, add a `moved` block instead."
         ),
     );
     Ok(Some(id))

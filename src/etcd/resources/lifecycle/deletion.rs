@@ -17,27 +17,22 @@ pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str
         return Problems::new();
     }
     let name = name.or_default();
-    Problem::error(
-        format!("The {what} {name} is protected from deletion"),
-        "Nothing was changed.",
-    )
-    .with_hint(
-        "To destroy it, set deletion_protection = false, apply, and \
-         then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
-         the `untaint` command on the resource. If you have renamed it, add a `moved` block \
-         from its previous address to the new one.",
-    )
-    .at(Common::DELETION_PROTECTION)
-    .into()
+    Problem::error(format!("The {what} {name} is protected from deletion"), "Nothing was changed.")
+        .with_hint(
+            "To destroy it, set deletion_protection = false, apply, and then destroy. If the plan \
+             replaces it unexpectedly, remove the -replace option, or run the `untaint` command \
+             on the resource. If you have renamed it, add a `moved` block from its previous \
+             address to the new one.",
+        )
+        .at(Common::DELETION_PROTECTION)
+        .into()
 }
 
 /// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
 /// `holds` is added to the warning about retained data.
 pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &str) -> Problems {
-    let (id, limit) = (
-        state.id.as_deref().unwrap_or_default(),
-        state.timeouts.limit(Operation::Delete),
-    );
+    let (id, limit) =
+        (state.id.as_deref().unwrap_or_default(), state.timeouts.limit(Operation::Delete));
     let delete_data = state.delete_data.is_true();
     let forget = state.forget_unreachable.is_true();
     let removals = hosts.keys().map(|key| {
@@ -47,9 +42,8 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
             delete_data,
             now_ms: now_ms(),
         };
-        let removal = hosts.call(key, "Remove", |mut client| async move {
-            client.remove(request).await
-        });
+        let removal =
+            hosts.call(key, "Remove", |mut client| async move { client.remove(request).await });
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Problems::new();
@@ -72,10 +66,15 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
                 diagnostics.push(diagnostic);
             }
             Err(_) => {
-                diagnostics.error(Path::NONE, format!("Deleting from {host} timed out"), format!(
-                    "The deletion did not finish within {} s. Run the destroy again to resume it.",
-                    limit.as_secs()
-                ));
+                diagnostics.error(
+                    Path::NONE,
+                    format!("Deleting from {host} timed out"),
+                    format!(
+                        "The deletion did not finish within {} s. Run the destroy again to resume \
+                         it.",
+                        limit.as_secs()
+                    ),
+                );
             }
         }
     }
@@ -84,13 +83,14 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
     diagnostics
 }
 
-/// One warning for the data on all hosts. Its summary names the owner, because Core shows only the first of several
-/// warnings with the same summary.
+/// One warning for the data on all hosts. Its summary names the owner, because Core shows only the
+/// first of several warnings with the same summary.
 fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Problems {
     let mut problems = Problems::new();
     if !paths.is_empty() {
         let detail = format!(
-            "It was moved aside, next to any earlier copies.{holds} Delete it when you no longer need it:\n{}",
+            "It was moved aside, next to any earlier copies.{holds} Delete it when you no longer \
+             need it:\n{}",
             by_host(paths)
         );
         problems.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
@@ -106,22 +106,21 @@ fn warn_forgotten(owner: &str, id: &str, errors: &[(&str, String)]) -> Problems 
         _ => format!("{} hosts of {owner} were forgotten", errors.len()),
     };
     let detail = format!(
-        "Files and units were not removed, and the units will start when an unreachable host comes back:\n{}",
+        "Files and units were not removed, and the units will start when an unreachable host \
+         comes back:\n{}",
         by_host(errors)
     );
     let command = names::leave_command(owner, id);
-    problems.warning(Path::NONE, summary, detail).hint(format!(
-        "If a host comes back, run this command on it:\n  {command}"
-    ));
+    problems
+        .warning(Path::NONE, summary, detail)
+        .hint(format!("If a host comes back, run this command on it:\n  {command}"));
     problems
 }
 
 /// The CLI does not wrap indented lines.
 fn by_host(entries: &[(&str, String)]) -> String {
-    let lines: Vec<String> = entries
-        .iter()
-        .map(|(host, text)| format!("  {host}: {text}"))
-        .collect();
+    let lines: Vec<String> =
+        entries.iter().map(|(host, text)| format!("  {host}: {text}")).collect();
     lines.join("\n")
 }
 
@@ -130,24 +129,18 @@ mod tests {
     use super::*;
 
     fn texts(problems: &Problems) -> Vec<String> {
-        let texts = problems
-            .iter()
-            .map(|problem| format!("{}: {}", problem.summary, problem.detail()));
+        let texts =
+            problems.iter().map(|problem| format!("{}: {}", problem.summary, problem.detail()));
         texts.collect()
     }
 
     #[test]
     fn one_warning_lists_the_kept_data_of_all_hosts() {
-        let paths = [
-            ("a", "/deleted/1".to_owned()),
-            ("b", "/deleted/2".to_owned()),
-        ];
+        let paths = [("a", "/deleted/1".to_owned()), ("b", "/deleted/2".to_owned())];
         assert_eq!(
             texts(&warn_kept("etcd_cluster/k8s", "", &paths)),
-            [
-                "Data of etcd_cluster/k8s is kept: It was moved aside, next to any earlier copies. Delete it when you no longer need it:\n  \
-              a: /deleted/1\n  b: /deleted/2"
-            ]
+            ["Data of etcd_cluster/k8s is kept: It was moved aside, next to any earlier copies. \
+              Delete it when you no longer need it:\n  a: /deleted/1\n  b: /deleted/2"]
         );
         assert_eq!(texts(&warn_kept("etcd_cluster/k8s", "", &[])), [""; 0]);
     }
@@ -159,14 +152,8 @@ mod tests {
         let [warning] = &warnings[..] else {
             panic!("{warnings:?}");
         };
-        assert!(
-            warning.starts_with("2 hosts of etcd_cluster/k8s were forgotten"),
-            "{warning}"
-        );
-        assert!(
-            warning.contains("\n  a: timed out\n  b: no route\n"),
-            "{warning}"
-        );
+        assert!(warning.starts_with("2 hosts of etcd_cluster/k8s were forgotten"), "{warning}");
+        assert!(warning.contains("\n  a: timed out\n  b: no route\n"), "{warning}");
         assert_eq!(warning.matches("etcd-node leave").count(), 1, "{warning}");
     }
 }

@@ -12,11 +12,7 @@ pub(crate) struct Identity {
 }
 
 pub(crate) fn hosts(state: &Common) -> String {
-    let hosts: Vec<&str> = state
-        .nodes
-        .values()
-        .map(|node| node.host.as_str())
-        .collect();
+    let hosts: Vec<&str> = state.nodes.values().map(|node| node.host.as_str()).collect();
     hosts.join(",")
 }
 

@@ -23,20 +23,16 @@ use crate::{
 const SCOPE: AttributeName = Config::CERTIFICATE_SCOPE;
 
 /// The attributes of a node that select SSH credentials and trust.
-const LOGIN: [AttributeName; 3] = [
-    IssuerNode::USER,
-    IssuerNode::SSH_PROFILE,
-    IssuerNode::HOST_KEY,
-];
+const LOGIN: [AttributeName; 3] = [IssuerNode::USER, IssuerNode::SSH_PROFILE, IssuerNode::HOST_KEY];
 
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parses an import ID or identity into a name and hosts.
 pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
     let (name, hosts) = match target {
-        Import::Id(id) => id
-            .split_once('@')
-            .map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?,
+        Import::Id(id) => {
+            id.split_once('@').map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?
+        }
         Import::Identity(identity) => {
             let identity = Identity::of(identity);
             identity.name.cloned().zip(identity.hosts.cloned())?
@@ -86,26 +82,16 @@ async fn find(
         .iter()
         .enumerate()
         .map(|(index, host)| {
-            (
-                format!("h{index}"),
-                NodeConfig {
-                    host: host.clone(),
-                    ..NodeConfig::default()
-                },
-            )
+            (format!("h{index}"), NodeConfig { host: host.clone(), ..NodeConfig::default() })
         })
         .collect();
     let hosts = Hosts::new(context, &nodes)?;
-    let request = |_: &_| ObserveRequest {
-        owners: vec![owner.clone()],
-        ..ObserveRequest::default()
-    };
+    let request =
+        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
     let (facts, failures) = observe_hosts(&hosts, &owner, OBSERVE_TIMEOUT, request).await;
     if let Some(error) = failures.first() {
         return Err(error
-            .problem(format!(
-                "Cannot import {name}: a host could not be observed"
-            ))
+            .problem(format!("Cannot import {name}: a host could not be observed"))
             .into());
     }
     let mut found: Vec<(String, String)> = facts
@@ -120,9 +106,8 @@ async fn find(
             "This provider has not created a resource with that name on these hosts.",
         )
         .with_hint(
-            "To \
-             list the resources on a host, run `sudo /opt/etcd-node/current/etcd-node status` on \
-             it.",
+            "To list the resources on a host, run `sudo /opt/etcd-node/current/etcd-node status` \
+             on it.",
         )
         .into());
     };
@@ -227,15 +212,9 @@ mod tests {
         reset_ssh_settings(&mut state);
         let state = Config::of(&state);
 
-        let expected = NodeConfig {
-            host: "10.0.1.11".to_owned(),
-            ..NodeConfig::default()
-        };
+        let expected = NodeConfig { host: "10.0.1.11".to_owned(), ..NodeConfig::default() };
         assert_eq!(state.common.nodes["1"], expected);
-        let expected = IssuerNode {
-            host: "10.0.1.11".into(),
-            ..IssuerNode::default()
-        };
+        let expected = IssuerNode { host: "10.0.1.11".into(), ..IssuerNode::default() };
         assert_eq!(state.issuer.or_default().nodes.to_vec(), [expected]);
     }
 
@@ -249,17 +228,15 @@ mod tests {
         let manifest = serde_json::json!({"record": record.to_string()}).to_string();
         let state = Config::of(&recorded(&Config::schema(), "1", &manifest).expect("a state"));
         let (common, cluster) = (state.common, state.cluster.or_default());
-        assert_eq!(
-            [common.id, common.name, cluster.name],
-            ["1", "api", "k8s"].map(Attr::from)
-        );
+        assert_eq!([common.id, common.name, cluster.name], ["1", "api", "k8s"].map(Attr::from));
         assert!(common.host_keys.is_null() && common.generation.is_null() && cluster.ssh.is_null());
     }
 
     #[test]
     fn a_record_writes_no_control_characters() {
         let mut record = serde_json::json!({
-            "timeouts": {"create": "1m\u{1b}[2J"}, "server_sans": ["a\u{7}", "b"], "metrics_port": 1,
+            "timeouts": {"create": "1m\u{1b}[2J"}, "server_sans": ["a\u{7}", "b"],
+            "metrics_port": 1,
         });
         make_printable(&mut record);
         let expected = serde_json::json!({
@@ -271,10 +248,7 @@ mod tests {
     #[test]
     fn reads_name_and_hosts() {
         let id = |text: &str| split(&Import::Id(text.to_owned()));
-        assert_eq!(
-            id("k8s@a, b"),
-            Some(("k8s".to_owned(), vec!["a".to_owned(), "b".to_owned()]))
-        );
+        assert_eq!(id("k8s@a, b"), Some(("k8s".to_owned(), vec!["a".to_owned(), "b".to_owned()])));
         for bad in ["k8s", "k8s@", "@a", ""] {
             assert_eq!(id(bad), None, "{bad}");
         }

@@ -13,12 +13,7 @@ pub(crate) fn present<M: Model + AsRef<Common>>(
     diagnostics: Problems,
 ) -> Outcome<M> {
     let identity = identity::of(state.as_ref());
-    Outcome {
-        state: Some(state),
-        private,
-        identity,
-        diagnostics,
-    }
+    Outcome { state: Some(state), private, identity, diagnostics }
 }
 
 /// The result of a deletion. After an error the object stays in the state, and the next deletion

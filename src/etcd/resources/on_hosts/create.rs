@@ -33,12 +33,11 @@ pub(super) async fn create<K: Kind>(
     change: Change<K::Config>,
 ) -> Outcome<K::Config> {
     // A failed creation stores nothing, so nothing is tainted.
-    try_create::<K>(setup, &change)
-        .await
-        .unwrap_or_else(Outcome::absent)
+    try_create::<K>(setup, &change).await.unwrap_or_else(Outcome::absent)
 }
 
-/// Creates a resource again under its ID, if the change declares all of its machines lost. Otherwise returns `None`.
+/// Creates a resource again under its ID, if the change declares all of its machines lost.
+/// Otherwise returns `None`.
 pub(super) async fn recreate<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
@@ -52,10 +51,7 @@ pub(super) async fn recreate<K: Kind>(
     }
     // A host may have returned since the plan.
     let leaving = before.leaving(&desired);
-    stored
-        .nodes
-        .entries
-        .retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
+    stored.nodes.entries.retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
     let recreated = async {
         let hosts = Hosts::new(&context, &stored.nodes.entries)?;
         let request = |key: &_| K::request(&before, key, Stage::Read);
@@ -63,12 +59,11 @@ pub(super) async fn recreate<K: Kind>(
             observe_hosts(&hosts, &before.owner(), PROBE_TIMEOUT, request).await;
         if let Some(error) = failures.iter().find(|error| !error.is_unreachable()) {
             let detail = diagnostics::sentence(&error.line());
-            let hint = "Power it off. If another machine has its address now, run `tofu state rm` for this resource, and apply again.";
-            return Err(
-                Problem::error("A host that was declared lost still answers", detail)
-                    .with_hint(hint)
-                    .into(),
-            );
+            let hint = "Power it off. If another machine has its address now, run `tofu state rm` \
+                        for this resource, and apply again.";
+            return Err(Problem::error("A host that was declared lost still answers", detail)
+                .with_hint(hint)
+                .into());
         }
         let problems = refuse_survivors(&before, &Observed::of(facts));
         if problems.has_errors() {
@@ -86,7 +81,8 @@ async fn try_create<K: Kind>(
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, &change.planned)?;
     let owner = target.desired.owner();
-    // Before locking: find problems that the user must fix, and the order in which to lock the machines.
+    // Before locking: find problems that the user must fix, and the order in which to lock the
+    // machines.
     let view = admitted::<K>(&target, change).await?;
     creation::begin(&context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
@@ -116,14 +112,7 @@ async fn admitted<K: Kind>(
         view.observed = view.observed.with_revoked(&known.revoked());
     }
     let mut found = Problems::new();
-    K::query(
-        target,
-        Stage::Creation,
-        &mut view,
-        &change.config,
-        &mut found,
-    )
-    .await;
+    K::query(target, Stage::Creation, &mut view, &change.config, &mut found).await;
     found.extend(K::Desired::check(Stage::Creation, &view));
     if found.has_errors() {
         return Err(found.errors());
@@ -151,9 +140,7 @@ async fn create_locked<K: Kind>(
         view.desired.clone()
     };
     K::release_registration(target, &view, desired.id()).await;
-    session::begin(hosts, &owner, desired.id(), &fingerprint)
-        .await
-        .map_err(start_failed)?;
+    session::begin(hosts, &owner, desired.id(), &fingerprint).await.map_err(start_failed)?;
     // A resumed creation may be a working resource whose state was never written.
     let mut observed = view.observed.hosts.values().filter_map(Fact::known);
     let rolls_back = K::ROLLS_BACK_CREATION && observed.all(|host| host.owner.is_none());
@@ -166,11 +153,9 @@ async fn create_locked<K: Kind>(
         announced: None,
         is_partial: false,
     };
-    let mut ran = K::run(
-        job,
-        context.limits(change.planned.common().timeouts.limit(Operation::Create)),
-    )
-    .await;
+    let mut ran =
+        K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Create)))
+            .await;
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
         let number = generation::age(change.prior.common(), &ran.observed).next();
         generation::record::<K>(target, &change.config, &ran.observed, number).await;
@@ -194,16 +179,16 @@ async fn create_locked<K: Kind>(
             let is_cancelled = matches!(error, Error::Cancelled(_));
             // Another apply that took over the locks resumes the same creation.
             let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
-            let next = if may_roll_back
-                && roll_back(target, &desired, change.planned.common()).await
-            {
-                format!(
-                    "The {} and its credentials were removed from its hosts. The next apply starts over.",
-                    K::Desired::WHAT
-                )
-            } else {
-                K::failed_creation_hint(&desired)
-            };
+            let next =
+                if may_roll_back && roll_back(target, &desired, change.planned.common()).await {
+                    format!(
+                        "The {} and its credentials were removed from its hosts. The next apply \
+                         starts over.",
+                        K::Desired::WHAT
+                    )
+                } else {
+                    K::failed_creation_hint(&desired)
+                };
             return Err(diagnostics::run(&what, &error, &next).into());
         }
     };
@@ -211,7 +196,8 @@ async fn create_locked<K: Kind>(
     Ok(outcome)
 }
 
-/// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows it before the others.
+/// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows
+/// it before the others.
 fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -> Problem {
     let (condition, next) = if desired.has_lost_quorum(observed) {
         (
@@ -224,8 +210,8 @@ fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -
     Problem::warning(
         format!("The {} {} {condition}", D::WHAT, desired.name()),
         format!(
-            "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe {} is in the state. {next} to \
-             complete it in place.",
+            "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe \
+             {} is in the state. {next} to complete it in place.",
             desired.status(observed),
             failure.summary,
             failure.detail(),
@@ -234,13 +220,11 @@ fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -
     )
 }
 
-/// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from all of them.
+/// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from
+/// all of them.
 async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, planned: &Common) -> bool {
-    let state = Common {
-        id: desired.id().into(),
-        timeouts: planned.timeouts.clone(),
-        ..Common::default()
-    };
+    let state =
+        Common { id: desired.id().into(), timeouts: planned.timeouts.clone(), ..Common::default() };
     let removal = deletion::remove(&target.hosts, &state, &desired.owner(), "").await;
     !removal.has_errors()
 }

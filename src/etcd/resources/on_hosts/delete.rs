@@ -21,13 +21,8 @@ use crate::{
 
 /// Checks a planned removal.
 pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Problems {
-    let (state, known) = (
-        &current.state,
-        Observed::load(&current.private)
-            .ok()
-            .flatten()
-            .unwrap_or_default(),
-    );
+    let (state, known) =
+        (&current.state, Observed::load(&current.private).ok().flatten().unwrap_or_default());
     let mut diagnostics = check::<K>(state);
     diagnostics.extend(generation::check::<K>(
         state,
@@ -50,7 +45,8 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -
     diagnostics
 }
 
-/// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
+/// Checks that need no host. They run again at apply: Core does not plan the removal that is part
+/// of a replacement.
 fn check<K: Kind>(state: &K::Config) -> Problems {
     let common = state.common();
     let mut diagnostics =
@@ -113,14 +109,10 @@ pub(super) async fn remove_from_hosts<K: Kind>(
         return Err(diagnostics);
     }
     let owner = desired.owner();
-    let (locked, _) = session::lock_reached(hosts, &owner, &view.observed.hosts)
-        .await
-        .map_err(|error| {
+    let (locked, _) =
+        session::lock_reached(hosts, &owner, &view.observed.hosts).await.map_err(|error| {
             let what = K::Desired::WHAT;
-            error.problem(format!(
-                "Removal of {what} {} could not start",
-                desired.name()
-            ))
+            error.problem(format!("Removal of {what} {} could not start", desired.name()))
         })?;
 
     diagnostics.extend(deletion::remove(hosts, state.common(), &owner, K::KEPT_DATA_NOTE).await);

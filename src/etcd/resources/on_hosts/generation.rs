@@ -23,10 +23,7 @@ use crate::{
 };
 
 pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
-    let own = state
-        .generation
-        .cloned()
-        .and_then(|number| number.try_into().ok());
+    let own = state.generation.cloned().and_then(|number| number.try_into().ok());
     StateAge::of(state.id.as_deref().unwrap_or_default(), own, observed)
 }
 
@@ -62,10 +59,7 @@ pub(super) fn check<K: Kind>(
     if age.missed().is_none() {
         return Problems::new();
     }
-    let (name, hosts) = (
-        state.common().name.or_default(),
-        identity::hosts(state.common()),
-    );
+    let (name, hosts) = (state.common().name.or_default(), identity::hosts(state.common()));
     let (what, digest) = (titled::<K::Desired>(&name), config.map(digest::<K>));
     age.check(&what, &format!("{name}@{hosts}"), digest.as_deref())
 }
@@ -76,10 +70,8 @@ pub(super) async fn check_removal<K: Kind>(
     state: &K::Config,
 ) -> Problems {
     let owner = target.desired.owner();
-    let request = |_: &_| ObserveRequest {
-        owners: vec![owner.clone()],
-        ..ObserveRequest::default()
-    };
+    let request =
+        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
     let (facts, _) = observe_hosts(&target.hosts, &owner, OBSERVE_TIMEOUT, request).await;
     check::<K>(state, None, &age(state.common(), &Observed::of(facts)))
 }
@@ -94,7 +86,8 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
     planned.common_mut().generation = Attr::unknown();
 }
 
-/// Records a completed update on the hosts that have the resource. One host with the record is enough, so a failure is only logged.
+/// Records a completed update on the hosts that have the resource. One host with the record is
+/// enough, so a failure is only logged.
 pub(super) async fn record<K: Kind>(
     target: &Target<K::Desired>,
     config: &K::Config,
@@ -117,24 +110,13 @@ pub(super) async fn record<K: Kind>(
         content: serde_json::to_vec(&generation).expect("plain data serializes to JSON"),
         ..File::default()
     };
-    let items = vec![Item {
-        item: Some(item::Item::File(file)),
-    }];
-    let request = EnsureRequest {
-        owner,
-        id: id.to_owned(),
-        items,
-        ..EnsureRequest::default()
-    };
-    let keys = hosts
-        .keys()
-        .filter(|key| observed.host(key).is_some_and(|host| host.owner.is_some()));
+    let items = vec![Item { item: Some(item::Item::File(file)) }];
+    let request = EnsureRequest { owner, id: id.to_owned(), items, ..EnsureRequest::default() };
+    let keys =
+        hosts.keys().filter(|key| observed.host(key).is_some_and(|host| host.owner.is_some()));
     for result in join_all(keys.map(|key| ensure(hosts, key, request.clone()))).await {
         if let Err(error) = result {
-            tracing::warn!(
-                error = error.line(),
-                "a host has not recorded generation {number}"
-            );
+            tracing::warn!(error = error.line(), "a host has not recorded generation {number}");
         }
     }
 }

@@ -20,8 +20,8 @@ use crate::{
     remote::facts::{Facts, from_response},
 };
 
-/// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts. An unreachable host is only
-/// a warning, because the same apply may create it.
+/// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts.
+/// An unreachable host is only a warning, because the same apply may create it.
 pub(crate) async fn check_joining<K: Kind>(
     target: &Target<K::Desired>,
     view: &View<K::Desired>,
@@ -36,10 +36,7 @@ pub(crate) async fn check_joining<K: Kind>(
         let response = tokio::time::timeout(PROBE_TIMEOUT, target.hosts.observe(key, request));
         let result = match response.await {
             Ok(result) => result.map_err(|error| error.line()),
-            Err(_) => Err(format!(
-                "it did not respond within {} s",
-                PROBE_TIMEOUT.as_secs()
-            )),
+            Err(_) => Err(format!("it did not respond within {} s", PROBE_TIMEOUT.as_secs())),
         };
         (key, result)
     });
@@ -52,10 +49,7 @@ pub(crate) async fn check_joining<K: Kind>(
             }
             Err(cause) => {
                 let warning = Problem::warning(
-                    format!(
-                        "Host {} cannot be checked yet",
-                        target.hosts.target(key).host
-                    ),
+                    format!("Host {} cannot be checked yet", target.hosts.target(key).host),
                     format!(
                         "{} This is expected if the same apply creates it.",
                         diagnostics::sentence(&cause)
@@ -65,10 +59,7 @@ pub(crate) async fn check_joining<K: Kind>(
             }
         }
     }
-    let new_hosts = View {
-        joining,
-        ..View::of(view.desired.clone(), Observed::of(facts.clone()))
-    };
+    let new_hosts = View { joining, ..View::of(view.desired.clone(), Observed::of(facts.clone())) };
     diagnostics.extend(refuse_clones(view, &new_hosts.observed));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
     diagnostics.extend(skew);

@@ -1,4 +1,5 @@
-//! Observes the nodes whose new settings may lead to another machine, and corrects the state for what is there.
+//! Observes the nodes whose new settings may lead to another machine, and corrects the state for
+//! what is there.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -23,12 +24,15 @@ use crate::{
 
 /// What an update starts from.
 pub(super) struct Machines<K: Kind> {
-    /// The prior state. A readdressed node has its new `host` and its previous addresses, so that only those change.
+    /// The prior state. A readdressed node has its new `host` and its previous addresses, so that
+    /// only those change.
     pub(super) prior: K::Config,
-    /// The facts of the refresh, except that a rebuilt or readdressed node has those of its machine.
+    /// The facts of the refresh, except that a rebuilt or readdressed node has those of its
+    /// machine.
     pub(super) known: Observed,
     pub(super) probed: Facts,
-    /// The nodes whose new `machine` is not there yet, so that the steps can change until the apply.
+    /// The nodes whose new `machine` is not there yet, so that the steps can change until the
+    /// apply.
     pub(super) pending: Vec<NodeKey>,
 }
 
@@ -62,10 +66,8 @@ impl<K: Kind> Machines<K> {
             })
         });
         let changes: Vec<_> = changes.filter(|change| change.needs_probe(known)).collect();
-        let nodes: BTreeMap<_, _> = changes
-            .iter()
-            .map(|change| (change.key.to_string(), change.now.clone()))
-            .collect();
+        let nodes: BTreeMap<_, _> =
+            changes.iter().map(|change| (change.key.to_string(), change.now.clone())).collect();
         let Ok(hosts) = Hosts::new(context, &nodes) else {
             return machines;
         };
@@ -73,12 +75,8 @@ impl<K: Kind> Machines<K> {
         let request = |key: &_| K::request(&desired, key, Stage::PlanChange);
         machines.probed = probe(&hosts, &desired.owner(), request, diagnostics).await;
         let probed = Observed::of(machines.probed.clone());
-        let twice = changes
-            .iter()
-            .filter(|change| change.is_found_twice(known, &probed));
-        let twice = twice
-            .map(|change| (change.key.to_string(), change.was.clone()))
-            .collect();
+        let twice = changes.iter().filter(|change| change.is_found_twice(known, &probed));
+        let twice = twice.map(|change| (change.key.to_string(), change.was.clone())).collect();
         let previous = Observed::of(match Hosts::new(context, &twice) {
             Ok(hosts) => probe(&hosts, &desired.owner(), request, &mut Problems::new()).await,
             Err(_) => Facts::new(),
@@ -103,10 +101,8 @@ impl<K: Kind> Machines<K> {
                 _ => {}
             }
             if let Fact::Unknown(why) = fact {
-                let summary = format!(
-                    "Cannot verify that {} is the machine of node \"{key}\"",
-                    now.host
-                );
+                let summary =
+                    format!("Cannot verify that {} is the machine of node \"{key}\"", now.host);
                 diagnostics
                     .push(Problem::warning(summary, sentence(why)).at(NODES.key(key.as_str())));
             }

@@ -71,7 +71,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// A note about the data that a deletion moves aside.
     const KEPT_DATA_NOTE: &'static str = "";
 
-    /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
+    /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no
+    /// data.
     const ROLLS_BACK_CREATION: bool = false;
 
     /// Reads a configuration, plan or state.
@@ -95,7 +96,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
-    /// Like [`Kind::check`], for what involves write-only attributes. Plans and states do not have them.
+    /// Like [`Kind::check`], for what involves write-only attributes. Plans and states do not have
+    /// them.
     fn check_configuration(_config: &Self::Config) -> Problems {
         Problems::new()
     }
@@ -110,7 +112,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
-    /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
+    /// Records a planned creation for the other resources of this run, even if some of its values
+    /// are unknown.
     fn reserve(
         _context: &Context,
         _planned: &Self::Config,
@@ -119,7 +122,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
-    /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
+    /// Problems with write-only attributes, which only the configuration has. Checked when a plan
+    /// has steps.
     fn check_write_only(_config: &Self::Config) -> Problems {
         Problems::new()
     }
@@ -133,7 +137,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Sets the attribute that lists the checksums of the installed archives, if it is unknown.
     fn set_installed(_state: &mut Self::Config, _archives: BTreeMap<String, String>) {}
 
-    /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan does not.
+    /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan
+    /// does not.
     fn drop_outdated(_state: &mut Self::Config) {}
 
     /// Sets the observed attributes. Those that could not be observed keep their values.
@@ -161,15 +166,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         observe_hosts(&target.hosts, &owner, limit, request).await
     }
 
-    /// Runs the queries before a creation that need no facts, concurrently with the observation of its hosts.
+    /// Runs the queries before a creation that need no facts, concurrently with the observation of
+    /// its hosts.
     async fn query_early(
         _target: &Target<Self::Desired>,
         _stage: Stage,
     ) -> (<Self::Desired as OnHosts>::Answers, Problems) {
-        (
-            <Self::Desired as OnHosts>::Answers::default(),
-            Problems::new(),
-        )
+        (<Self::Desired as OnHosts>::Answers::default(), Problems::new())
     }
 
     /// Runs this resource's additional queries before a creation or the plan of a change.
@@ -247,8 +250,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
 /// The two ways out of a failed creation.
 pub(crate) fn resume_or_abandon(desired: &impl OnHosts) -> String {
     format!(
-        "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
-         no destroy removes it. To abandon it, run on each host\n  {}",
+        "What was created stays on the hosts, and the next apply continues from there. It is not \
+         in the state, so no destroy removes it. To abandon it, run on each host\n  {}",
         names::leave_command(&desired.owner(), desired.id())
     )
 }
@@ -312,10 +315,7 @@ pub(crate) async fn observe_all<K: Kind>(
         Fact::Unknown(why) => Some(why.clone()),
         Fact::Known(_) => None,
     });
-    let failure = failures
-        .into_iter()
-        .next()
-        .or_else(|| unobserved.map(HostError::NotYet));
+    let failure = failures.into_iter().next().or_else(|| unobserved.map(HostError::NotYet));
     Ok((Observed::of(facts), failure))
 }
 
@@ -328,9 +328,7 @@ fn titled<D: OnHosts>(name: &str) -> String {
 /// Adds what the apply has learned about the link to the hosts.
 fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
     if let Setup::Ready(context) = setup {
-        outcome
-            .diagnostics
-            .extend(context.downloads.slow_uploads.warn());
+        outcome.diagnostics.extend(context.downloads.slow_uploads.warn());
     }
     outcome
 }
@@ -368,10 +366,7 @@ pub(crate) struct HostResource<K> {
 
 impl<K: Kind> HostResource<K> {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        Self {
-            shared,
-            kind: PhantomData,
-        }
+        Self { shared, kind: PhantomData }
     }
 }
 

@@ -25,8 +25,8 @@ use crate::{
 /// Timeout for observing hosts during a plan. The result yields diagnostics and is not stored.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Observes the hosts of a planned creation. The planner warns about unreachable hosts, and anything that the user
-/// must fix is an error.
+/// Observes the hosts of a planned creation. The planner warns about unreachable hosts, and
+/// anything that the user must fix is an error.
 pub(crate) async fn probe(
     hosts: &Hosts,
     owner: &str,
@@ -55,39 +55,30 @@ pub(crate) async fn observe(
 ) -> Result<Facts, Problems> {
     let (facts, failures) = observe_hosts(hosts, owner, limit, request).await;
     let diagnostics = unobserved(hosts, &facts, &failures);
-    if diagnostics.has_errors() {
-        Err(diagnostics)
-    } else {
-        Ok(facts)
-    }
+    if diagnostics.has_errors() { Err(diagnostics) } else { Ok(facts) }
 }
 
 /// One error for each host that could not be observed.
 pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Problems {
     let mut diagnostics = Problems::new();
     for error in failures {
-        let host = error
-            .key()
-            .map_or("", |key| hosts.target(key).host.as_str());
+        let host = error.key().map_or("", |key| hosts.target(key).host.as_str());
         diagnostics.push(error.problem(format!("Cannot manage host {host}")));
     }
     for (key, fact) in facts {
         let is_reported = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_reported) {
             let host = &hosts.target(key).host;
-            diagnostics.error(
-                Path::NONE,
-                format!("Cannot manage host {host}"),
-                why.clone(),
-            );
+            diagnostics.error(Path::NONE, format!("Cannot manage host {host}"), why.clone());
         }
     }
     diagnostics
 }
 
-/// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records do not repair
-/// themselves. A host key mismatch means an attacker or a reinstalled host, and a plan based on the last known state
-/// would be wrong for both. A refresh cannot see whether `host_key` changes, so it leaves that error to [`refuse_wrong_keys`].
+/// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records
+/// do not repair themselves. A host key mismatch means an attacker or a reinstalled host, and a
+/// plan based on the last known state would be wrong for both. A refresh cannot see whether
+/// `host_key` changes, so it leaves that error to [`refuse_wrong_keys`].
 pub(crate) fn warn_unobserved(
     hosts: &Hosts,
     facts: &Facts,
@@ -107,10 +98,8 @@ pub(crate) fn warn_unobserved(
         } else {
             "could not be observed"
         };
-        let summary = format!(
-            "{what}: host {} of node \"{key}\" {outcome}",
-            hosts.target(key).host
-        );
+        let summary =
+            format!("{what}: host {} of node \"{key}\" {outcome}", hosts.target(key).host);
         let mut diagnostic = match error {
             Some(error) => error.problem(summary),
             None => Problem::error(summary, sentence(why)),
@@ -124,21 +113,18 @@ pub(crate) fn warn_unobserved(
             continue;
         }
         diagnostic.severity = Severity::Warning;
-        diagnostic
-            .cause
-            .insert_str(0, "Its last known state is used. ");
+        diagnostic.cause.insert_str(0, "Its last known state is used. ");
         diagnostics.push(diagnostic);
     }
     diagnostics
 }
 
-/// An error for each node that still has a `host_key` that its host did not present during the refresh.
+/// An error for each node that still has a `host_key` that its host did not present during the
+/// refresh.
 pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Problems) {
     let wrong_keys = held(&context.wrong_keys);
     let error = |node: &NodeConfig| {
-        wrong_keys
-            .get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?))
-            .cloned()
+        wrong_keys.get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?)).cloned()
     };
     for error in nodes.entries.values().filter_map(error) {
         diagnostics.push(error);

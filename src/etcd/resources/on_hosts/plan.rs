@@ -67,15 +67,9 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
                         &age,
                     ));
                 }
-                let consent = plan_change::<K>(
-                    setup,
-                    &change,
-                    &known,
-                    &mut planned,
-                    &read,
-                    &mut diagnostics,
-                )
-                .await;
+                let consent =
+                    plan_change::<K>(setup, &change, &known, &mut planned, &read, &mut diagnostics)
+                        .await;
                 generation::plan(&change.prior, &age, &mut planned);
                 private = known.store_planned(&private, &consent);
             }
@@ -97,12 +91,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
         diagnostics.extend(found);
     }
     let identity = identity::of(planned.common());
-    Plan {
-        planned,
-        private,
-        identity,
-        diagnostics,
-    }
+    Plan { planned, private, identity, diagnostics }
 }
 
 /// The target to query, if the provider is configured. Reports invalid SSH settings.
@@ -144,10 +133,7 @@ async fn preview_creation<K: Kind>(
     diagnostics: &mut Problems,
 ) {
     K::set_derived(planned, desired);
-    planned
-        .common_mut()
-        .reports
-        .announce(&Reports::default(), desired.announce_creation());
+    planned.common_mut().reports.announce(&Reports::default(), desired.announce_creation());
     let mut view = View::of(desired.clone(), Observed::default());
     if let Some(target) = target::<K>(setup, read, desired, diagnostics) {
         observe::<K>(&target, config, &mut view, diagnostics).await;
@@ -208,23 +194,11 @@ async fn plan_change<K: Kind>(
         }
         Err(_) => Machines::unchanged(prior, known),
     };
-    let before = K::read(
-        &machines.prior,
-        &known_archives(setup),
-        &mut Problems::new(),
-    )
-    .desired;
+    let before = K::read(&machines.prior, &known_archives(setup), &mut Problems::new()).desired;
     if let Some(before) = &before {
-        let mut uncertain = change
-            .config
-            .common()
-            .nodes
-            .uncertain(&prior.common().nodes);
+        let mut uncertain = change.config.common().nodes.uncertain(&prior.common().nodes);
         // The previous machine still answers, so Core has yet to replace it.
-        let doomed = machines
-            .pending
-            .iter()
-            .filter(|key| machines.probed[*key].known().is_some());
+        let doomed = machines.pending.iter().filter(|key| machines.probed[*key].known().is_some());
         uncertain.extend(doomed.map(ToString::to_string));
         diagnostics.extend(before.check_machine_loss(&uncertain, known));
     }
@@ -239,12 +213,21 @@ async fn plan_change<K: Kind>(
         computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
         return Consent::default();
     };
-    if before
-        .as_ref()
-        .is_some_and(|before| before.is_recreated(desired, &machines.known))
-    {
-        diagnostics.warning(Path::NONE, format!("{}: the previous hosts must stay off", titled::<K::Desired>(desired.name().as_str())), "One that returns would serve its old data, and its backups would count as the latest.").hint(format!("Erase their \
-                 disks, or run this on each before it reaches the network:\n  {}", leave_command(&desired.owner(), desired.id())));
+    if before.as_ref().is_some_and(|before| before.is_recreated(desired, &machines.known)) {
+        diagnostics
+            .warning(
+                Path::NONE,
+                format!(
+                    "{}: the previous hosts must stay off",
+                    titled::<K::Desired>(desired.name().as_str())
+                ),
+                "One that returns would serve its old data, and its backups would count as the \
+                 latest.",
+            )
+            .hint(format!(
+                "Erase their disks, or run this on each before it reaches the network:\n  {}",
+                leave_command(&desired.owner(), desired.id())
+            ));
         planned.common_mut().reports.status = Attr::unknown();
         preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
         return Consent::default();
@@ -271,14 +254,7 @@ async fn plan_change<K: Kind>(
             !former.any(|(_, former)| former == port)
         });
         creation::take_ports(&target.hosts, &ports, diagnostics);
-        K::query(
-            &target,
-            Stage::PlanChange,
-            &mut view,
-            &change.config,
-            diagnostics,
-        )
-        .await;
+        K::query(&target, Stage::PlanChange, &mut view, &change.config, diagnostics).await;
     }
     K::set_answered(planned, &view);
     let problems = K::Desired::check(Stage::PlanChange, &view);
@@ -289,11 +265,7 @@ async fn plan_change<K: Kind>(
     }
     let mut outlook = K::Desired::outlook(&view);
     let departures = departures(&view);
-    let place = if K::Desired::LEAVES_LAST {
-        outlook.steps.len()
-    } else {
-        0
-    };
+    let place = if K::Desired::LEAVES_LAST { outlook.steps.len() } else { 0 };
     outlook.steps.splice(place..place, departures);
     if let Some(warning) = outlook.refusal {
         // The apply will fail with this refusal.
@@ -309,25 +281,18 @@ async fn plan_change<K: Kind>(
         if !machines.pending.is_empty() {
             computed::list_steps(&what, &outlook.steps, diagnostics);
         }
-        planned
-            .common_mut()
-            .reports
-            .announce(&prior.common().reports, outlook.steps);
+        planned.common_mut().reports.announce(&prior.common().reports, outlook.steps);
     }
     if !machines.pending.is_empty() {
-        outlook
-            .consent
-            .extend(consent_if_rebuilt(&view, &machines.pending));
+        outlook.consent.extend(consent_if_rebuilt(&view, &machines.pending));
         planned.common_mut().reports.change_plan = Attr::unknown();
-        let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
-                      installs the node there again. The plan cannot list those steps.";
-        diagnostics.warning(
-            Path::NONE,
-            format!("{what}: a machine may be replaced"),
-            detail,
-        );
+        let detail = "A node has a new machine, which has not been observed yet. If the apply \
+                      finds an empty machine, it installs the node there again. The plan cannot \
+                      list those steps.";
+        diagnostics.warning(Path::NONE, format!("{what}: a machine may be replaced"), detail);
     }
-    // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
+    // The refreshed status describes the prior configuration, even if an interrupted apply left no
+    // steps.
     let is_changed =
         view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
     // An apply that reaches a host by a new route reports the status that it finds there.

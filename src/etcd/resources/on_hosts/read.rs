@@ -54,7 +54,8 @@ pub(super) async fn read<K: Kind>(
         return Outcome::unchanged(current, diagnostics);
     }
     if K::Desired::is_gone(&view.observed) {
-        // An interrupted removal may not have notified related resources, and no object is left to destroy.
+        // An interrupted removal may not have notified related resources, and no object is left to
+        // destroy.
         diagnostics.extend(K::after_removal(&target).await);
         return Outcome::absent(diagnostics);
     }

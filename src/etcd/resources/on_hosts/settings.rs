@@ -40,7 +40,8 @@ pub(super) fn stores_settings<M: Hosted>(prior: &M, planned: &mut M) -> bool {
     is_stored
 }
 
-/// The state after an update that needs no host: either the plan is wholly known, or only settings change.
+/// The state after an update that needs no host: either the plan is wholly known, or only settings
+/// change.
 pub(super) fn without_hosts<M: Hosted>(prior: &M, planned: &M) -> Option<M> {
     let mut state = planned.clone();
     let status = &mut state.common_mut().reports.status;
@@ -80,15 +81,9 @@ mod tests {
     impl Hosted for Sample {}
 
     fn object(status: Attr<String>, forget: Option<bool>, port: i64) -> Sample {
-        let mut common = Common {
-            forget_unreachable: forget.into(),
-            ..Common::default()
-        };
+        let mut common = Common { forget_unreachable: forget.into(), ..Common::default() };
         common.reports.status = status;
-        Sample {
-            common,
-            port: port.into(),
-        }
+        Sample { common, port: port.into() }
     }
 
     #[test]
@@ -97,10 +92,7 @@ mod tests {
         let prior = object(sick(), None, 1);
         let mut planned = object(sick(), Some(true), 1);
         assert!(stores_settings(&prior, &mut planned));
-        assert!(
-            planned.common.reports.status.is_unknown(),
-            "a postcondition cannot stop the plan"
-        );
+        assert!(planned.common.reports.status.is_unknown(), "a postcondition cannot stop the plan");
         let stored = Some(object(sick(), Some(true), 1));
         assert_eq!(without_hosts(&prior, &planned), stored);
         // The settings change together with something that needs the hosts.

@@ -30,7 +30,8 @@ pub(crate) trait Steps: Kind {
     /// The node on whose host the step runs.
     fn node(step: &Self::Step) -> &NodeKey;
 
-    /// Whether the step closes a creation's journal, which must wait until the object is stored in a state.
+    /// Whether the step closes a creation's journal, which must wait until the object is stored in
+    /// a state.
     fn is_claim(step: &Self::Step) -> bool;
 
     async fn take(job: &Job<'_, Self>, step: &Self::Step) -> Result<Ensure, HostError>;
@@ -45,11 +46,7 @@ struct StepRunner<'a, K: Steps> {
 /// Performs steps until none is left.
 pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunResult {
     let last = Mutex::new(job.view.observed.clone());
-    let taking = StepRunner::<K> {
-        job,
-        last,
-        is_first: true.into(),
-    };
+    let taking = StepRunner::<K> { job, last, is_first: true.into() };
     let result = run(&taking, limits).await;
     RunResult {
         result,
@@ -66,17 +63,12 @@ impl<K: Steps> Work for StepRunner<'_, K> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<K::Step>, HostError> {
-        let Job {
-            target,
-            desired,
-            locked,
-            announced,
-            ..
-        } = &self.job;
+        let Job { target, desired, locked, announced, .. } = &self.job;
         let (observed, failure) = observe_all::<K>(&target.hosts, desired, locked).await?;
         let (mut steps, blocked) = K::plan(desired, &observed);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
-        // Apply the change to reachable hosts before waiting for the rest, so that a dead host delays no other.
+        // Apply the change to reachable hosts before waiting for the rest, so that a dead host
+        // delays no other.
         let warn_about_resumption = self.is_first.swap(false, Ordering::Relaxed)
             && announced.is_some()
             && !steps.is_empty();
@@ -84,11 +76,7 @@ impl<K: Steps> Work for StepRunner<'_, K> {
             return Err(error);
         }
         *held(&self.last) = observed;
-        Ok(Next {
-            wave: steps.clone(),
-            left: steps,
-            blocked,
-        })
+        Ok(Next { wave: steps.clone(), left: steps, blocked })
     }
 
     async fn apply(&self, step: &K::Step) -> Result<Ensure, HostError> {

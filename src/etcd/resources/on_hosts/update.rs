@@ -51,10 +51,7 @@ pub(super) async fn update<K: Kind>(
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
             Machines::<K>::observe(&context, &change.prior, &known, &planned, ignored).await;
-        let unknown = machines
-            .probed
-            .iter()
-            .filter(|(_, fact)| fact.known().is_none());
+        let unknown = machines.probed.iter().filter(|(_, fact)| fact.known().is_none());
         unidentified.extend(unknown.map(|(key, _)| key.clone()));
         if !machines.probed.is_empty() {
             (change.prior, change.private) = (machines.prior, machines.known.store());
@@ -64,10 +61,7 @@ pub(super) async fn update<K: Kind>(
         return updated(change, result);
     }
     for planned in partial_plans::<K>(setup, &change).await {
-        let part = Change {
-            planned,
-            ..change.clone()
-        };
+        let part = Change { planned, ..change.clone() };
         match try_update::<K>(setup, &part, &consent, &unidentified).await {
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
@@ -102,17 +96,11 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
     };
     let limit = change.planned.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(&target, Stage::Change, limit).await;
-    let known = Observed::load(&change.private)
-        .ok()
-        .flatten()
-        .unwrap_or_default();
+    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
     let planned = |update: PartialUpdate<K::Desired>| {
         let mut planned = change.planned.clone();
         for key in update.deferred {
-            planned
-                .common_mut()
-                .nodes
-                .copy_node(key.as_str(), &change.prior.common().nodes);
+            planned.common_mut().nodes.copy_node(key.as_str(), &change.prior.common().nodes);
         }
         K::set_derived(&mut planned, &update.desired);
         // Only the last update completes the apply.
@@ -149,10 +137,7 @@ async fn try_update<K: Kind>(
     let view = View {
         before: before.clone(),
         known: known.unwrap_or_default(),
-        joining: before
-            .as_ref()
-            .map(|before| desired.joining(before))
-            .unwrap_or_default(),
+        joining: before.as_ref().map(|before| desired.joining(before)).unwrap_or_default(),
         ..View::of(desired.clone(), Observed::of(facts))
     };
     let age = generation::age(change.prior.common(), &view.observed);
@@ -169,9 +154,7 @@ async fn try_update<K: Kind>(
     if !K::Desired::LEAVES_LAST {
         diagnostics.extend(leave::<K>(&context, change, desired).await?);
     }
-    let lost = before
-        .as_ref()
-        .map(|before| desired.lost(before, &view.observed));
+    let lost = before.as_ref().map(|before| desired.lost(before, &view.observed));
     let lost = lost.unwrap_or_default();
     let mut lockable = view.observed.hosts.clone();
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
@@ -188,20 +171,16 @@ async fn try_update<K: Kind>(
         announced: Some(consent.clone()),
         is_partial: !change.planned.common().generation.is_unknown(),
     };
-    let mut ran = K::run(
-        job,
-        context.limits(change.planned.common().timeouts.limit(Operation::Update)),
-    )
-    .await;
+    let mut ran =
+        K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Update)))
+            .await;
     locked.release().await;
     let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
         let mut failure = diagnostics::run(&what, &error, next);
-        // A permanently lost host must not keep a run from storing the settings that allow a destroy, here and in
-        // dependent resources.
-        let is_as_before = before
-            .as_ref()
-            .is_some_and(|before| !before.is_other(desired));
+        // A permanently lost host must not keep a run from storing the settings that allow a
+        // destroy, here and in dependent resources.
+        let is_as_before = before.as_ref().is_some_and(|before| !before.is_other(desired));
         let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
         if !matches!(error, Error::Blocked(_)) || !is_as_before || !stores_settings {
             return Err(failure.into());
@@ -224,7 +203,8 @@ async fn try_update<K: Kind>(
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
-/// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a warning.
+/// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a
+/// warning.
 async fn clean_up_removed_hosts<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
@@ -245,8 +225,8 @@ async fn clean_up_removed_hosts<K: Kind>(
     warnings
 }
 
-/// Removes the resource from hosts that are no longer among its nodes. This usually comes first: the host may remain
-/// under another name, and is then set up again.
+/// Removes the resource from hosts that are no longer among its nodes. This usually comes first:
+/// the host may remain under another name, and is then set up again.
 async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
@@ -257,10 +237,7 @@ async fn leave<K: Kind>(
         state.common_mut().forget_unreachable = true.into();
     }
     let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
-    let leaving = before
-        .desired
-        .as_ref()
-        .map(|before| before.leaving(desired));
+    let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
     let leaving = leaving.unwrap_or_default();
     let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
     before.nodes.entries.retain(|key, _| is_leaving(key));

@@ -1,5 +1,5 @@
-//! The certificates of a CA and its parents, whose name constraints its clusters must satisfy. `issuer` cannot carry them,
-//! because users write that object by hand for an external CA.
+//! The certificates of a CA and its parents, whose name constraints its clusters must satisfy.
+//! `issuer` cannot carry them, because users write that object by hand for an external CA.
 
 use std::time::Duration;
 
@@ -18,11 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Remembers what the plan of a CA configures. Core plans its clusters afterwards.
 pub(crate) fn note(context: &Context, ca: &Desired) {
-    let certificates = ca
-        .origin
-        .certificates()
-        .map(|(_, certificate)| certificate)
-        .chain(&ca.root);
+    let certificates = ca.origin.certificates().map(|(_, certificate)| certificate).chain(&ca.root);
     held(&context.authorities).insert(ca.issuer().urls, certificates.cloned().collect());
 }
 
@@ -31,7 +27,8 @@ pub(crate) fn planned(context: &Context, issuer: &Issuer) -> Option<Vec<Certific
     held(&context.authorities).get(&issuer.urls).cloned()
 }
 
-/// What the CA's first host has. If that is unknown, step-ca still enforces the constraints of its own certificates.
+/// What the CA's first host has. If that is unknown, step-ca still enforces the constraints of its
+/// own certificates.
 pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certificate>> {
     let request = ObserveRequest {
         owners: vec![owner::<Desired>(&issuer.name)],
@@ -42,10 +39,7 @@ pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certifi
         ..ObserveRequest::default()
     };
     let key = ca.keys().next()?;
-    let response = timeout(TIMEOUT, ca.observe(key, request))
-        .await
-        .ok()?
-        .ok()?;
+    let response = timeout(TIMEOUT, ca.observe(key, request)).await.ok()?.ok()?;
     let parse_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
     let records = response
         .owners
@@ -55,15 +49,8 @@ pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certifi
         [Config::SIGNED_CHAIN, Config::PARENT_ROOT]
             .map(|name| record[name.as_str()].as_str().map(str::to_owned))
     });
-    let texts = response
-        .files
-        .into_iter()
-        .map(|file| file.content)
-        .chain(configured);
-    let mut certificates: Vec<_> = texts
-        .filter_map(|text| parse(&text?, ""))
-        .flatten()
-        .collect();
+    let texts = response.files.into_iter().map(|file| file.content).chain(configured);
+    let mut certificates: Vec<_> = texts.filter_map(|text| parse(&text?, "")).flatten().collect();
     certificates.dedup();
     Some(certificates)
 }

@@ -1,5 +1,5 @@
-//! An external step-ca. Its provisioner can sign any name, so the password stays on the controller, and each host gets a
-//! one-time token for its own certificate.
+//! An external step-ca. Its provisioner can sign any name, so the password stays on the controller,
+//! and each host gets a one-time token for its own certificate.
 
 use std::{sync::Arc, time::Duration};
 
@@ -48,11 +48,7 @@ impl Provisioner {
             )
         })?;
         Ok(Some(Self {
-            urls: issuer
-                .urls
-                .iter()
-                .map(|url| url.trim_end_matches('/').to_owned())
-                .collect(),
+            urls: issuer.urls.iter().map(|url| url.trim_end_matches('/').to_owned()).collect(),
             root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
             name: handle.member(|handle| &handle.provisioner).or_default(),
             password: Secret::new(password),
@@ -72,11 +68,7 @@ impl Provisioner {
         let now = now_ms() / 1000;
         let grant = Grant {
             provisioner: &self.name,
-            audiences: &self
-                .urls
-                .iter()
-                .map(|url| format!("{url}/1.0/sign"))
-                .collect::<Vec<_>>(),
+            audiences: &self.urls.iter().map(|url| format!("{url}/1.0/sign")).collect::<Vec<_>>(),
             validity_s: now..now + TOKEN_LIFETIME_S,
             root_fingerprint: &self.root_fingerprint,
             subject: &request.common_name,
@@ -94,11 +86,7 @@ impl Provisioner {
 
     async fn signer(&self, hosts: &Hosts, key: &NodeKey) -> Result<Arc<Signer>, HostError> {
         let mut signers = hosts.context().signers.lock().await;
-        let id = (
-            self.root_fingerprint.clone(),
-            self.name.clone(),
-            self.password.clone(),
-        );
+        let id = (self.root_fingerprint.clone(), self.name.clone(), self.password.clone());
         if let Some(signer) = signers.get(&id) {
             return Ok(Arc::clone(signer));
         }
@@ -124,13 +112,7 @@ impl Provisioner {
                 provisioner: provisioner.to_owned(),
                 ..CaQuery::default()
             };
-            hosts.observe(
-                key,
-                ObserveRequest {
-                    cas: vec![query],
-                    ..ObserveRequest::default()
-                },
-            )
+            hosts.observe(key, ObserveRequest { cas: vec![query], ..ObserveRequest::default() })
         };
         let root_pem = ask_host("").await?.cas.pop().unwrap_or_default().root_pem;
         if let Some(encrypted) = self.fetch_directly(&root_pem).await {
@@ -184,10 +166,7 @@ pub(super) async fn root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostE
     };
     let mut why = "no host is reachable".to_owned();
     for key in hosts.keys() {
-        let request = ObserveRequest {
-            cas: vec![query.clone()],
-            ..ObserveRequest::default()
-        };
+        let request = ObserveRequest { cas: vec![query.clone()], ..ObserveRequest::default() };
         let Ok(response) = hosts.observe(key, request).await else {
             continue;
         };
@@ -198,11 +177,8 @@ pub(super) async fn root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostE
         why = fact.error;
     }
     Err(HostError::refused(
-        format!(
-            "cannot fetch the root certificate of CA {}: {why}",
-            issuer.name
-        ),
-        "check urls and root_fingerprint in issuer, and make sure that the hosts can reach \
-             the CA's port.",
+        format!("cannot fetch the root certificate of CA {}: {why}", issuer.name),
+        "check urls and root_fingerprint in issuer, and make sure that the hosts can reach the \
+         CA's port.",
     ))
 }

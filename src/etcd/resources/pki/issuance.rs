@@ -23,14 +23,8 @@ use crate::{
 /// The root certificate from a consumer's host, or `None` if it is missing or has a different
 /// fingerprint.
 pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) -> Option<String> {
-    let query = FileQuery {
-        path: issuer.root_path(),
-        content: true,
-    };
-    let request = ObserveRequest {
-        files: vec![query],
-        ..ObserveRequest::default()
-    };
+    let query = FileQuery { path: issuer.root_path(), content: true };
+    let request = ObserveRequest { files: vec![query], ..ObserveRequest::default() };
     let response = hosts.observe(key, request).await.ok()?;
     let pem = response.files.into_iter().next()?.content?;
     root_certificate::find(&pem, issuer.fingerprint.as_deref()?)
@@ -50,10 +44,7 @@ pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<S
     };
     let mut last = None;
     for key in ca.keys() {
-        let request = ObserveRequest {
-            cas: vec![query.clone()],
-            ..ObserveRequest::default()
-        };
+        let request = ObserveRequest { cas: vec![query.clone()], ..ObserveRequest::default() };
         let fact = match ca.observe(key, request).await {
             Ok(response) => response.cas.into_iter().next().unwrap_or_default(),
             Err(error) => {
@@ -157,9 +148,8 @@ pub(crate) async fn issue(
     let name = &order.issuer.name;
     let signed = if let Some(provisioner) = &order.external_ca {
         request.external_ca = Some(provisioner.authorize(hosts, key, &request).await?);
-        let signed = hosts.call(key, "Sign", |mut client| async move {
-            client.sign(request).await
-        });
+        let signed =
+            hosts.call(key, "Sign", |mut client| async move { client.sign(request).await });
         signed.await.map_err(|error| HostError::Ca {
             place: format!("CA {name}"),
             retry: hosts.retry(&error),
@@ -198,9 +188,7 @@ pub(crate) async fn sign(
 ) -> Result<SignResponse, HostError> {
     let requests = ca.keys().map(|key| {
         let request = request.clone();
-        let signed = ca.call(key, "Sign", |mut client| async move {
-            client.sign(request).await
-        });
+        let signed = ca.call(key, "Sign", |mut client| async move { client.sign(request).await });
         async move { (key, signed.await) }
     });
     let mut failed = None;

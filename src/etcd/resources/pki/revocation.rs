@@ -26,18 +26,17 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
-/// certificate cannot become revocable, so it may have to be created before the members can restart.
+/// certificate cannot become revocable, so it may have to be created before the members can
+/// restart.
 pub(crate) fn check_cluster(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Problems {
-    let is_off = cluster
-        .known()
-        .is_some_and(|cluster| cluster.certificate_revocation.is_null());
+    let is_off = cluster.known().is_some_and(|cluster| cluster.certificate_revocation.is_null());
     if !is_off || !on_destroy.is_true() {
         return Problems::new();
     }
-    let detail = "The members do not check for revoked certificates, so destroying or replacing this \
-         resource will fail.";
-    let hint = "Set certificate_revocation = true on the etcd_cluster, which \
-         restarts its members one at a time.";
+    let detail = "The members do not check for revoked certificates, so destroying or replacing \
+                  this resource will fail.";
+    let hint = "Set certificate_revocation = true on the etcd_cluster, which restarts its members \
+                one at a time.";
     Problem::warning("revoke_on_destroy requires certificate_revocation", detail)
         .with_hint(hint)
         .at(ATTRIBUTE)
@@ -51,14 +50,11 @@ pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -
     }
     let cluster = cluster.member(|cluster| &cluster.name).or_default();
     let detail = format!(
-        "The members of cluster {cluster} will reject every certificate that this resource has issued, \
-         including copies. This cannot be undone."
+        "The members of cluster {cluster} will reject every certificate that this resource has \
+         issued, including copies. This cannot be undone."
     );
-    let hint = "To destroy it without revoking it, apply \
-         revoke_on_destroy = false first.";
-    Problem::warning("The certificate will be revoked", detail)
-        .with_hint(hint)
-        .into()
+    let hint = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
+    Problem::warning("The certificate will be revoked", detail).with_hint(hint).into()
 }
 
 /// Revokes the certificates of a resource, if it asks for that. Returns warnings.
@@ -94,10 +90,8 @@ pub(crate) async fn revoke(
         (format!("node {key} ({host})"), delivery)
     });
     let deliveries = join_all(deliveries).await;
-    let reached = hosts
-        .keys()
-        .zip(&deliveries)
-        .filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
+    let reached =
+        hosts.keys().zip(&deliveries).filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
     let unsaved = access::save(hosts, reached.map(|(key, _)| key).collect(), cluster).await;
     let deliveries = BTreeMap::from_iter(deliveries);
     let mut found = judge(&cluster.name, serial, &deliveries);
@@ -105,20 +99,16 @@ pub(crate) async fn revoke(
     if found.has_errors() {
         return Err(found);
     }
-    let enforced = deliveries
-        .values()
-        .filter(|delivery| **delivery == Delivery::Enforced);
+    let enforced = deliveries.values().filter(|delivery| **delivery == Delivery::Enforced);
     let (enforced, members) = (enforced.count(), deliveries.len());
     if enforced > 0 {
         let detail = format!(
-            "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster {}. Connections \
-             that are already open keep working.",
+            "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster \
+             {}. Connections that are already open keep working.",
             cluster.name
         );
         let hint = "To close them, change the cluster's restart_trigger.";
-        found
-            .warning(Path::NONE, "The certificate was revoked", detail)
-            .hint(hint);
+        found.warning(Path::NONE, "The certificate was revoked", detail).hint(hint);
     }
     Ok(found)
 }
@@ -128,14 +118,12 @@ pub(crate) fn warn_already_revoked(on_destroy: &Attr<bool>) -> Problems {
     if !on_destroy.is_true() {
         return Problems::new();
     }
-    let detail = "The revocation preceded the failed removal, and applies on all members except those \
-         that other warnings name. The resource stays in the state, and any certificate that it \
-         reissues is rejected too.";
-    let hint = "Repeat the destroy. If a host is permanently \
-         lost, apply forget_unreachable = true first.";
-    Problem::warning("The certificate is already revoked", detail)
-        .with_hint(hint)
-        .into()
+    let detail = "The revocation preceded the failed removal, and applies on all members except \
+                  those that other warnings name. The resource stays in the state, and any \
+                  certificate that it reissues is rejected too.";
+    let hint =
+        "Repeat the destroy. If a host is permanently lost, apply forget_unreachable = true first.";
+    Problem::warning("The certificate is already revoked", detail).with_hint(hint).into()
 }
 
 async fn deliver(
@@ -145,17 +133,12 @@ async fn deliver(
     serial: u64,
 ) -> Result<Delivery, HostError> {
     let Some(member) = cluster.members.get(key) else {
-        return Ok(Delivery::Failed(
-            "the cluster value does not describe this member".to_owned(),
-        ));
+        return Ok(Delivery::Failed("the cluster value does not describe this member".to_owned()));
     };
     let owner = names::owner(&cluster.name);
     let request = ObserveRequest {
         owners: vec![owner.clone()],
-        files: vec![FileQuery {
-            path: member.configuration_file.clone(),
-            content: true,
-        }],
+        files: vec![FileQuery { path: member.configuration_file.clone(), content: true }],
         ..ObserveRequest::default()
     };
     let response = hosts.observe(key, request).await?;

@@ -1,4 +1,5 @@
-//! Installs the binaries of a release archive on a host, by the route that `download.delivery` prefers.
+//! Installs the binaries of a release archive on a host, by the route that `download.delivery`
+//! prefers.
 
 use std::{net::IpAddr, sync::atomic::Ordering};
 
@@ -84,11 +85,7 @@ pub(crate) async fn install(
 ) -> Result<Installed, HostError> {
     // The step CLI is installed only if the main archive is available.
     let main = Route::prepare(hosts, key, installation).await?;
-    let step = Installation {
-        project: Project::Step,
-        version: &version::STEP,
-        ..*installation
-    };
+    let step = Installation { project: Project::Step, version: &version::STEP, ..*installation };
     let step = Box::pin(Route::prepare(hosts, key, &step));
     let (of_main, of_step) = if main.downloads().delivery() == Delivery::Upload {
         let of_step = async { step.await?.upload().await };
@@ -126,7 +123,8 @@ struct Route<'a> {
 }
 
 impl<'a> Route<'a> {
-    /// Determines the checksum, and fetches the archive to the controller unless the host will download it.
+    /// Determines the checksum, and fetches the archive to the controller unless the host will
+    /// download it.
     async fn prepare(
         hosts: &'a Hosts,
         key: &'a NodeKey,
@@ -149,14 +147,11 @@ impl<'a> Route<'a> {
         if downloads.direct_url(&release).is_none() {
             downloads.archive(&release, Some(&checksum)).await?;
         }
-        let binaries = release
-            .binaries()
-            .into_iter()
-            .map(|(member, name)| InstallBinary {
-                member,
-                name: name.to_owned(),
-                links: installation.links(name),
-            });
+        let binaries = release.binaries().into_iter().map(|(member, name)| InstallBinary {
+            member,
+            name: name.to_owned(),
+            links: installation.links(name),
+        });
         let header = InstallHeader {
             owner: installation.owner.to_owned(),
             id: installation.id.to_owned(),
@@ -165,14 +160,7 @@ impl<'a> Route<'a> {
             binaries: binaries.collect(),
             ..InstallHeader::default()
         };
-        Ok(Self {
-            hosts,
-            key,
-            address: installation.address,
-            release,
-            checksum,
-            header,
-        })
+        Ok(Self { hosts, key, address: installation.address, release, checksum, header })
     }
 
     /// Uploads the archive as it is, unless it is already installed.
@@ -189,21 +177,20 @@ impl<'a> Route<'a> {
         Ok(response)
     }
 
-    /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs the archive.
+    /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs
+    /// the archive.
     async fn download(&self) -> Result<Option<InstallResponse>, HostError> {
         let installed = self.find_installed().await?;
         let (None, Some(download_url)) = (&installed, self.downloads().direct_url(&self.release))
         else {
             return Ok(installed);
         };
-        let direct = InstallHeader {
-            download_url,
-            ..self.header.clone()
-        };
+        let direct = InstallHeader { download_url, ..self.header.clone() };
         self.try_without_upload(direct).await
     }
 
-    /// Lets the host fetch the archive from another one. If none offers it, this host receives it and offers it.
+    /// Lets the host fetch the archive from another one. If none offers it, this host receives it
+    /// and offers it.
     async fn relay(&self, step: Option<&Self>) -> Result<InstallResponse, HostError> {
         let transfer = self.downloads().transfer(&self.release).await;
         let mut tried = Vec::new();
@@ -241,10 +228,7 @@ impl<'a> Route<'a> {
         step: Option<&Self>,
     ) -> Result<Option<(InstallResponse, Option<Offer>)>, HostError> {
         let dictionary = match step {
-            Some(step) => Some(Dictionary {
-                archive: step.archive().await?,
-                name: STEP,
-            }),
+            Some(step) => Some(Dictionary { archive: step.archive().await?, name: STEP }),
             None => None,
         };
         let Recompression { stream, task } = recompress::start(self.archive().await?, dictionary)?;
@@ -283,10 +267,7 @@ impl<'a> Route<'a> {
     }
 
     async fn find_installed(&self) -> Result<Option<InstallResponse>, HostError> {
-        let if_present = InstallHeader {
-            only_if_present: true,
-            ..self.header.clone()
-        };
+        let if_present = InstallHeader { only_if_present: true, ..self.header.clone() };
         self.try_without_upload(if_present).await
     }
 
@@ -311,11 +292,7 @@ impl<'a> Route<'a> {
     ) -> Result<InstallResponse, HostError> {
         let route = route_name(&header);
         let node = self.hosts.node(self.key).await?;
-        let what = format!(
-            "uploading {} to node {}",
-            self.release.file_name(),
-            self.key
-        );
+        let what = format!("uploading {} to node {}", self.release.file_name(), self.key);
         let archive = Progress::bytes(what).reader(archive, None);
         let response = Box::pin(node.install(header, archive)).await;
         let response = response.map_err(|source| HostError::Call {
@@ -332,18 +309,12 @@ impl<'a> Route<'a> {
         let (node, archive) = (self.key.as_str(), self.release.file_name());
         let error = host::shown(&response.transfer_error);
         if response.binaries.is_empty() {
-            warn!(
-                node,
-                archive, route, error, "falling back to another route for the archive"
-            );
+            warn!(node, archive, route, error, "falling back to another route for the archive");
             return;
         }
         info!("delivered {archive} to node {node} by {route}");
         if !error.is_empty() {
-            warn!(
-                node,
-                archive, error, "the host cannot offer the archive to other hosts"
-            );
+            warn!(node, archive, error, "the host cannot offer the archive to other hosts");
         }
     }
 

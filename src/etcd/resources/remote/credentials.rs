@@ -8,8 +8,8 @@ use planner::{
 
 use super::facts::{self, link_destination};
 
-/// Queries a member from its own host. Returns the first certificate that it accepts, with the answer. If it accepts none, the
-/// answer is the one to the preferred files.
+/// Queries a member from its own host. Returns the first certificate that it accepts, with the
+/// answer. If it accepts none, the answer is the one to the preferred files.
 pub(crate) async fn query<E, F>(
     observe: impl Fn(ObserveRequest) -> F,
     endpoint: &str,
@@ -18,19 +18,10 @@ pub(crate) async fn query<E, F>(
 where
     F: Future<Output = Result<ObserveResponse, E>>,
 {
-    let Credentials {
-        server,
-        mut roots,
-        pairs,
-    } = credentials;
-    let file = |path: &String| FileQuery {
-        path: path.clone(),
-        content: false,
-    };
-    let request = ObserveRequest {
-        files: roots.iter().map(file).collect(),
-        ..ObserveRequest::default()
-    };
+    let Credentials { server, mut roots, pairs } = credentials;
+    let file = |path: &String| FileQuery { path: path.clone(), content: false };
+    let request =
+        ObserveRequest { files: roots.iter().map(file).collect(), ..ObserveRequest::default() };
     // The helper follows no link.
     for (path, file) in roots.iter_mut().zip(observe(request).await?.files) {
         if let Some(destination) = link_destination(path, &file) {
@@ -48,17 +39,15 @@ where
             ..EtcdQuery::default()
         }));
     }
-    // The preferred files usually work, and every rejected handshake is a warning in the member's log.
+    // The preferred files usually work, and every rejected handshake is a warning in the member's
+    // log.
     let others = attempts.split_off(attempts.len().min(1));
     let mut first = None;
     for round in [attempts, others] {
         if round.is_empty() {
             break;
         }
-        let request = ObserveRequest {
-            etcd: round.clone(),
-            ..ObserveRequest::default()
-        };
+        let request = ObserveRequest { etcd: round.clone(), ..ObserveRequest::default() };
         let answers = observe(request).await?.etcd;
         for (query, answer) in round.into_iter().zip(answers) {
             let etcd = facts::etcd(answer);

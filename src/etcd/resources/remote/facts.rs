@@ -33,18 +33,14 @@ pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
 
 /// The facts of one host that concern `owner`.
 pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostFacts {
-    let generation = response
-        .files
-        .pop_if(|file| file.path == Generation::path(owner));
+    let generation = response.files.pop_if(|file| file.path == Generation::path(owner));
     let host = response.host.unwrap_or_default();
     let users = || response.users.iter().filter(|user| user.present);
     HostFacts {
         architecture: host.architecture,
         init: host.init,
         systemd_version: host.systemd_version,
-        os: format!("{} {}", host.os_id, host.os_version)
-            .trim()
-            .to_owned(),
+        os: format!("{} {}", host.os_id, host.os_version).trim().to_owned(),
         machine_id: host.machine_id,
         now_ms: host.now_ms,
         addresses: host.addresses,
@@ -75,21 +71,16 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
             .owners
             .into_iter()
             .find(|fact| fact.owner == owner)
-            .map(|fact| OwnerFact {
-                id: fact.id,
-                manifest: fact.manifest,
-            }),
-        journal: response
-            .journal
-            .into_iter()
-            .find(|entry| entry.owner == owner)
-            .map(|entry| JournalFact {
+            .map(|fact| OwnerFact { id: fact.id, manifest: fact.manifest }),
+        journal: response.journal.into_iter().find(|entry| entry.owner == owner).map(|entry| {
+            JournalFact {
                 id: entry.id,
                 fingerprint: entry.fingerprint,
                 by: entry.by,
                 is_finished: entry.phase == FINISHED,
                 since_ms: entry.started_ms,
-            }),
+            }
+        }),
         generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),
         timer_helper: Some(!response.timer_helper_version.is_empty()),
         space: response
@@ -160,19 +151,14 @@ fn firewall(fact: proto::FirewallFact) -> Option<Firewall> {
         firewall_fact::Kind::Unknown => None,
         firewall_fact::Kind::Firewalld => Some(Firewall::Firewalld { zone: fact.zone }),
         firewall_fact::Kind::Ufw => Some(Firewall::Ufw),
-        firewall_fact::Kind::Nftables => Some(Firewall::Nftables {
-            chains: fact.chains,
-        }),
+        firewall_fact::Kind::Nftables => Some(Firewall::Nftables { chains: fact.chains }),
         firewall_fact::Kind::Iptables => Some(Firewall::Iptables),
         firewall_fact::Kind::Ip6tables => Some(Firewall::Ip6tables),
     }
 }
 
 fn account(fact: &proto::UserFact) -> (String, AccountFact) {
-    let account = AccountFact {
-        uid: fact.uid,
-        owners: fact.owners.clone(),
-    };
+    let account = AccountFact { uid: fact.uid, owners: fact.owners.clone() };
     (fact.name.clone(), account)
 }
 
@@ -282,11 +268,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         downgrade_target: fact.downgrade_target,
         data_hash: fact.data_hash,
         has_history: fact.has_history,
-        alarms: fact
-            .alarms
-            .into_iter()
-            .map(|alarm| (alarm.member_id, alarm.kind))
-            .collect(),
+        alarms: fact.alarms.into_iter().map(|alarm| (alarm.member_id, alarm.kind)).collect(),
         linearizable: fact.linearizable,
         denied: fact.denied,
         presented_name: fact.presented_name,
@@ -295,7 +277,8 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     }
 }
 
-/// The remote members with this health that completed a linearizable read. The local member is queried first.
+/// The remote members with this health that completed a linearizable read. The local member is
+/// queried first.
 fn remote_readers(responses: &[proto::EtcdFact], health: MemberHealth) -> BTreeSet<u64> {
     let others = responses.iter().skip(1).cloned().map(etcd);
     let readers = others.filter(|other| other.linearizable && other.health() == health);
@@ -312,11 +295,7 @@ fn ca(fact: proto::CaFact) -> CaFact {
         intermediate_not_after_ms: fact.intermediate_not_after_ms,
         healthy: fact.healthy,
         error: fact.error,
-        consumers: fact
-            .consumers
-            .into_iter()
-            .map(|consumer| consumer.name)
-            .collect(),
+        consumers: fact.consumers.into_iter().map(|consumer| consumer.name).collect(),
         exposed: fact.exposed,
         lost: fact.lost,
         lacks_provisioner_key: fact.lacks_provisioner_key,
@@ -385,33 +364,17 @@ mod tests {
             linearizable,
             ..proto::EtcdFact::default()
         };
-        let responses = [
-            member(1, 0, true),
-            member(2, 2, true),
-            member(3, 0, true),
-            member(4, 0, false),
-        ];
-        assert_eq!(
-            remote_readers(&responses, MemberHealth::Healthy),
-            [2].into()
-        );
-        assert_eq!(
-            remote_readers(&responses, MemberHealth::NoLeader),
-            [3].into()
-        );
+        let responses =
+            [member(1, 0, true), member(2, 2, true), member(3, 0, true), member(4, 0, false)];
+        assert_eq!(remote_readers(&responses, MemberHealth::Healthy), [2].into());
+        assert_eq!(remote_readers(&responses, MemberHealth::NoLeader), [3].into());
     }
 
     #[test]
     fn a_host_cannot_add_dns_names_to_its_certificate() {
         let reported =
             ["10.0.1.11", "*.example", "etcd.kube-system.svc", "fd00::1"].map(str::to_owned);
-        let response = ObserveResponse {
-            sources: reported.to_vec(),
-            ..ObserveResponse::default()
-        };
-        assert_eq!(
-            from_response(response, "").sources,
-            ["10.0.1.11", "fd00::1"]
-        );
+        let response = ObserveResponse { sources: reported.to_vec(), ..ObserveResponse::default() };
+        assert_eq!(from_response(response, "").sources, ["10.0.1.11", "fd00::1"]);
     }
 }

@@ -15,7 +15,8 @@ use crate::context::Context;
 
 pub(crate) type Hosts = runtime::hosts::Hosts<Context>;
 
-/// Observes all hosts concurrently. Each failure is both an unknown fact and an entry in the returned errors.
+/// Observes all hosts concurrently. Each failure is both an unknown fact and an entry in the
+/// returned errors.
 pub(crate) async fn observe_hosts(
     hosts: &Hosts,
     owner: &str,
@@ -25,9 +26,7 @@ pub(crate) async fn observe_hosts(
     let queries = hosts.keys().map(|key| {
         let mut request = request(key);
         if request.owners == [owner] {
-            request
-                .files
-                .extend(facts::file_request(&Generation::path(owner), true).files);
+            request.files.extend(facts::file_request(&Generation::path(owner), true).files);
         }
         async move {
             let result = tokio::time::timeout(limit, hosts.observe(key, request)).await;

@@ -40,11 +40,9 @@ fn item(item: planner::host::item::Item) -> Item {
     use planner::host::item::Item as Planned;
     let root = || "root".to_owned();
     let item = match item {
-        Planned::User { name, home, group } => item::Item::User(User {
-            name,
-            home: home.to_owned(),
-            group: group.to_owned(),
-        }),
+        Planned::User { name, home, group } => {
+            item::Item::User(User { name, home: home.to_owned(), group: group.to_owned() })
+        }
         Planned::SharedDirectory { path, mode } => item::Item::Directory(Directory {
             path,
             user: root(),
@@ -71,27 +69,15 @@ fn item(item: planner::host::item::Item) -> Item {
             follows: file.follows,
             unit: file.unit,
         }),
-        Planned::Link {
-            path,
-            target,
-            is_courtesy,
-        } => item::Item::Link(Link {
+        Planned::Link { path, target, is_courtesy } => item::Item::Link(Link {
             path,
             target,
             skip_if_unmanaged: is_courtesy,
             shared: is_courtesy,
         }),
-        Planned::Owned {
-            path,
-            user,
-            group,
-            mode,
-        } => item::Item::Owned(Owned {
-            path,
-            user,
-            group: group.to_owned(),
-            mode,
-        }),
+        Planned::Owned { path, user, group, mode } => {
+            item::Item::Owned(Owned { path, user, group: group.to_owned(), mode })
+        }
         Planned::GatewayTrust {
             roots_path,
             client_name,
@@ -129,11 +115,8 @@ pub(crate) async fn ensure(
     key: &NodeKey,
     request: EnsureRequest,
 ) -> Result<Ensure, HostError> {
-    let response = hosts
-        .call(key, "Ensure", |mut client| async move {
-            client.ensure(request).await
-        })
-        .await?;
+    let response =
+        hosts.call(key, "Ensure", |mut client| async move { client.ensure(request).await }).await?;
     Ok(combine(&response.outcomes))
 }
 
@@ -167,9 +150,7 @@ pub(crate) async fn control_within(
         unit: unit.to_owned(),
         verb: verb.into(),
         no_block: limit.is_none(),
-        timeout_ms: limit.map_or(0, |limit| {
-            u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)
-        }),
+        timeout_ms: limit.map_or(0, |limit| u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)),
         limits_drain: false,
     };
     control_unit(hosts, key, request).await
@@ -181,9 +162,7 @@ pub(crate) async fn control_unit(
     request: ControlUnitRequest,
 ) -> Result<Ensure, HostError> {
     let response = hosts
-        .call(key, "ControlUnit", |mut client| async move {
-            client.control_unit(request).await
-        })
+        .call(key, "ControlUnit", |mut client| async move { client.control_unit(request).await })
         .await?;
     Ok(ensured(response.outcome()))
 }

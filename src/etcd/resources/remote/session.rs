@@ -20,8 +20,9 @@ use crate::remote::{
 /// The journal phase of a creation in progress.
 const CREATING: &str = "creating";
 
-/// Drops the journal entries of finished creations, so that a run treats them as existing resources. A result that Core
-/// did not save is indistinguishable from one that is in another state.
+/// Drops the journal entries of finished creations, so that a run treats them as existing
+/// resources. A result that Core did not save is indistinguishable from one that is in another
+/// state.
 pub(crate) fn drop_finished(facts: &mut Facts) {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
@@ -44,7 +45,8 @@ pub(crate) async fn begin(
     written.into_iter().collect()
 }
 
-/// Records that a creation has finished. From then on, a state that lacks the resource must import it.
+/// Records that a creation has finished. From then on, a state that lacks the resource must import
+/// it.
 pub(crate) async fn record_finished(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, FINISHED).await {
         if let Err(error) = written {
@@ -78,8 +80,9 @@ async fn write(
     join_all(writes).await
 }
 
-/// Omits a creation's journal entry from the stored facts, because the same response puts the resource into
-/// the state. The next refresh removes the entry itself, so a plan without a refresh needs no step for it.
+/// Omits a creation's journal entry from the stored facts, because the same response puts the
+/// resource into the state. The next refresh removes the entry itself, so a plan without a refresh
+/// needs no step for it.
 pub(crate) fn without_journal(mut facts: Facts, id: &str) -> Facts {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
@@ -99,25 +102,16 @@ pub(crate) async fn clear(
     owner: &str,
     id: &str,
 ) -> Result<Ensure, HostError> {
-    let request = ClearJournalRequest {
-        owner: owner.to_owned(),
-        id: id.to_owned(),
-    };
-    let cleared = hosts.call(key, "ClearJournal", |mut client| async move {
-        client.clear_journal(request).await
-    });
+    let request = ClearJournalRequest { owner: owner.to_owned(), id: id.to_owned() };
+    let cleared = hosts
+        .call(key, "ClearJournal", |mut client| async move { client.clear_journal(request).await });
     Ok(ensured(cleared.await?.outcome()))
 }
 
 /// Removes the journal entries of a creation whose resource is now in a state.
 pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &str) {
     let claims = facts.iter_mut().filter_map(|(key, fact)| match fact {
-        Fact::Known(host)
-            if host
-                .journal
-                .as_ref()
-                .is_some_and(|journal| journal.id == id) =>
-        {
+        Fact::Known(host) if host.journal.as_ref().is_some_and(|journal| journal.id == id) => {
             Some((key, host))
         }
         _ => None,
@@ -133,8 +127,8 @@ pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &st
 
 /// The uid of a creation: that of an unfinished creation with the same configuration, or a new one.
 ///
-/// Removes what an earlier creation with another configuration left behind. The caller has verified on every
-/// host that it holds no data.
+/// Removes what an earlier creation with another configuration left behind. The caller has verified
+/// on every host that it holds no data.
 ///
 /// # Errors
 /// [`HostError`] if it cannot be removed.
@@ -161,11 +155,7 @@ pub(crate) async fn settle_id(
             delete_data: false,
             now_ms: host.now_ms,
         };
-        hosts
-            .call(key, "Remove", |mut client| async move {
-                client.remove(request).await
-            })
-            .await?;
+        hosts.call(key, "Remove", |mut client| async move { client.remove(request).await }).await?;
     }
     Ok(unfinished_id.unwrap_or_else(new_id))
 }
@@ -181,10 +171,7 @@ mod tests {
 
     fn host(owner: Option<&str>, journal: Option<&str>) -> Fact<HostFacts> {
         Fact::Known(HostFacts {
-            owner: owner.map(|id| OwnerFact {
-                id: id.to_owned(),
-                ..OwnerFact::default()
-            }),
+            owner: owner.map(|id| OwnerFact { id: id.to_owned(), ..OwnerFact::default() }),
             journal: journal.map(|id| JournalFact {
                 id: id.to_owned(),
                 fingerprint: "w".to_owned(),

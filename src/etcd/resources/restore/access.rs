@@ -29,10 +29,7 @@ pub(super) async fn find(
             continue;
         }
         let path = name.path();
-        let text = match bucket
-            .read(&format!("{folder}{path}"), MAX_RECORD_BYTES)
-            .await
-        {
+        let text = match bucket.read(&format!("{folder}{path}"), MAX_RECORD_BYTES).await {
             Err(error) if !matches!(error.kind, store::Kind::Unreachable | store::Kind::Busy) => {
                 saved.error = Some(format!("{path} cannot be read: {error}"));
                 continue;
@@ -46,10 +43,7 @@ pub(super) async fn find(
             saved.error = Some(format!("{path} cannot be parsed"));
             continue;
         };
-        saved
-            .revoked
-            .get_or_insert_default()
-            .extend(record.manifest.revoked.iter().flatten());
+        saved.revoked.get_or_insert_default().extend(record.manifest.revoked.iter().flatten());
         if saved.rules.is_none() {
             match Box::pin(open(keys, &record, &path)).await {
                 Ok(rules) => saved.rules = Some((rules, record.manifest.taken_ms)),

@@ -18,6 +18,9 @@ use tokio::{
     task::JoinHandle,
 };
 
+/// The task that feeds a reader.
+type Decryption = JoinHandle<Result<(), String>>;
+
 /// Size of one read, in bytes.
 const CHUNK_BYTES: usize = 256 << 10;
 
@@ -53,8 +56,8 @@ pub(crate) struct Backup {
     pub(super) whole: OnceCell<Arc<[u8]>>,
     /// Size of the file or object in bytes, once it is verified.
     pub(super) stored_size: u64,
-    /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of a
-    /// snapshot: the SHA-256 of that file, or empty if it is unknown.
+    /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of
+    /// a snapshot: the SHA-256 of that file, or empty if it is unknown.
     pub(crate) offline_sha256: Option<String>,
     pub(crate) replay: Replay,
     pub(crate) saved: Saved,
@@ -91,8 +94,8 @@ impl Backup {
         manifest.map_or(self.stored_size, |manifest| manifest.size)
     }
 
-    /// Checks what the start of the backup shows: that it exists, that the key decrypts it, and that it is not shorter
-    /// than its content. Hosts check the content before a member is stopped.
+    /// Checks what the start of the backup shows: that it exists, that the key decrypts it, and
+    /// that it is not shorter than its content. Hosts check the content before a member is stopped.
     pub(super) async fn verified(mut self) -> Result<Self, store::Error> {
         let (head, size) = match &self.place {
             Place::Bucket { bucket, path } => bucket.head(path, CHUNK_BYTES).await?,
@@ -104,14 +107,13 @@ impl Backup {
             Key::Envelope(kms) => check_envelope(&head, kms).await?,
             Key::Salted(passphrase) => Salted::new(&head[..], passphrase)?.check()?,
         }
-        // A store that sends no Content-Length reports 0. A backup that was re-encrypted does not have its `object_size`.
+        // A store that sends no Content-Length reports 0. A backup that was re-encrypted does not
+        // have its `object_size`.
         if let Some(manifest) = &self.manifest
             && (1..manifest.min_object_size()).contains(&size)
         {
-            let why = format!(
-                "it has {size} bytes, but its manifest records {}",
-                manifest.object_size
-            );
+            let why =
+                format!("it has {size} bytes, but its manifest records {}", manifest.object_size);
             let doing = format!("checking {}", self.name);
             return Err(store::Error::new(store::Kind::Damaged, doing, why));
         }
@@ -126,10 +128,7 @@ impl Backup {
     /// SHA-256 of the database; empty if only the snapshot itself contains it.
     pub(crate) fn sha256(&self) -> String {
         let recorded = self.manifest.as_ref().map(|manifest| &manifest.sha256);
-        recorded
-            .or(self.offline_sha256.as_ref())
-            .cloned()
-            .unwrap_or_default()
+        recorded.or(self.offline_sha256.as_ref()).cloned().unwrap_or_default()
     }
 
     /// What a host needs to download and decrypt this one backup by itself, if that is possible.
@@ -146,16 +145,11 @@ impl Backup {
         Ok(Some((link, FileKey::of(&head, identity)?)))
     }
 
-    /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the error.
+    /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the
+    /// error.
     pub(crate) async fn read(
         &self,
-    ) -> Result<
-        (
-            impl AsyncRead + Send + Unpin + use<>,
-            JoinHandle<Result<(), String>>,
-        ),
-        store::Error,
-    > {
+    ) -> Result<(impl AsyncRead + Send + Unpin + use<>, Decryption), store::Error> {
         let content: Box<dyn FnOnce() -> Result<Box<dyn Read>, String> + Send> = match &self.key {
             Key::Envelope(kms) => {
                 let whole = self.whole.get_or_try_init(|| self.open_whole(kms)).await?;
@@ -166,9 +160,7 @@ impl Backup {
                 let (pieces, identity) = (self.pieces().await?, identity.clone());
                 Box::new(move || {
                     let opened = Opened::new(pieces, &identity);
-                    opened
-                        .map(|opened| Box::new(opened) as _)
-                        .map_err(|error| error.to_string())
+                    opened.map(|opened| Box::new(opened) as _).map_err(|error| error.to_string())
                 })
             }
             Key::Salted(passphrase) => {
@@ -192,9 +184,7 @@ impl Backup {
                 content = Box::new(WithChecksum::new(content));
             }
             loop {
-                let count = content
-                    .read(&mut piece)
-                    .map_err(|error| error.to_string())?;
+                let count = content.read(&mut piece).map_err(|error| error.to_string())?;
                 let given = Handle::current().block_on(writer.write_all(&piece[..count]));
                 // The receiver is dropped when the host stops reading, and the host reports why.
                 if count == 0 || given.is_err() {

@@ -28,8 +28,8 @@ pub(super) fn latest(files: &[Listed], own: Option<&BackupName>) -> Result<Optio
         (Some(latest), None) => Ok(Some(latest.path)),
         // Its backups have no cluster ID, so they may be those of another cluster with this name.
         (Some(latest), Some(own)) if latest.taken_s > own.taken_s => Err(Error::Config(format!(
-            "etcd-ansible has written a later backup than this provider: set from to the backup that \
-             you want. The latest of each: {}, {}",
+            "etcd-ansible has written a later backup than this provider: set from to the backup \
+             that you want. The latest of each: {}, {}",
             latest.path,
             own.snapshot()
         ))),
@@ -47,11 +47,7 @@ pub(super) async fn in_bucket(bucket: Bucket, folder: &str, from: &str) -> Place
     let is_in_folder = key == from
         && (bucket.head(&in_folder, 1).await.is_ok()
             || (is_dated && bucket.head(key, 1).await.is_err()));
-    let path = if is_in_folder {
-        in_folder
-    } else {
-        key.to_owned()
-    };
+    let path = if is_in_folder { in_folder } else { key.to_owned() };
     Place::Bucket { bucket, path }
 }
 
@@ -62,11 +58,7 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         Cipher::Passphrase => Key::Salted(keys.passphrase(name)?),
     };
     let is_offline = FileName::parse(name).is_some_and(|name| name.is_offline);
-    let offline_sha256 = if is_offline {
-        Some(checksum(&place).await?)
-    } else {
-        None
-    };
+    let offline_sha256 = if is_offline { Some(checksum(&place).await?) } else { None };
     Ok(Backup {
         saved: super::backup::Saved::default(),
         place,
@@ -97,11 +89,7 @@ async fn checksum(place: &Place) -> Result<String, store::Error> {
         }
     };
     let text = String::from_utf8_lossy(&text);
-    Ok(text
-        .split_whitespace()
-        .next()
-        .unwrap_or_default()
-        .to_owned())
+    Ok(text.split_whitespace().next().unwrap_or_default().to_owned())
 }
 
 #[cfg(test)]
@@ -129,9 +117,6 @@ mod tests {
         assert_eq!(select(None), Ok(Some(online.to_owned())));
         assert_eq!(select(Some(own(TAKEN_S + 1))), Ok(None));
         let both = select(Some(own(TAKEN_S - 1))).expect_err("the user must choose");
-        assert!(
-            both.contains(online) && both.contains("-k8s.db.age"),
-            "{both}"
-        );
+        assert!(both.contains(online) && both.contains("-k8s.db.age"), "{both}");
     }
 }

@@ -34,7 +34,8 @@ const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 /// The name of the block, in a cluster and in a CA.
 const BLOCK: AttributeName = planner::backup::RESTORE;
 
-/// Checks a new or changed block. Validation would also refuse an unused block that an earlier release accepted.
+/// Checks a new or changed block. Validation would also refuse an unused block that an earlier
+/// release accepted.
 pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Problems {
     let mut problems = Problems::default();
     if let Some(s3) = planned.source.s3.known().filter(|_| planned != prior) {
@@ -61,8 +62,8 @@ pub(crate) enum Error {
     /// The `identity` attribute is not set.
     #[error(
         "{0} is encrypted with age: set the private key of one of its recipients, such as \
-         identity = file(\"identity.txt\"). A backup with a passphrase or a KMS key needs its .json \
-         manifest beside it"
+         identity = file(\"identity.txt\"). A backup with a passphrase or a KMS key needs its \
+         .json manifest beside it"
     )]
     NoIdentity(String),
     /// The `passphrase` attribute is not set.
@@ -81,10 +82,7 @@ impl Error {
         let diagnostic = if may_appear && !self.is_permanent() {
             Problem::warning(summary, format!("{cause} {hint}").trim())
         } else {
-            Problem::error(
-                summary,
-                format!("{cause} Nothing was changed. {hint}").trim(),
-            )
+            Problem::error(summary, format!("{cause} Nothing was changed. {hint}").trim())
         };
         diagnostic.at(BLOCK.member(attribute))
     }
@@ -134,7 +132,8 @@ impl Error {
         }
     }
 
-    /// Whether no other resource of the same apply can fix it, as one that creates a bucket or a file could.
+    /// Whether no other resource of the same apply can fix it, as one that creates a bucket or a
+    /// file could.
     pub(crate) fn is_permanent(&self) -> bool {
         match self {
             Self::Store(error) => {
@@ -151,17 +150,14 @@ pub(crate) struct Subject<'a> {
     pub(crate) name: &'a Name,
     /// Empty unless it exists.
     pub(crate) id: &'a str,
-    /// A restored cluster inherits the name in its client certificates, so this identifies its ancestors.
+    /// A restored cluster inherits the name in its client certificates, so this identifies its
+    /// ancestors.
     pub(crate) client_name: String,
 }
 
 impl<'a> Subject<'a> {
     pub(crate) fn named(name: &'a Name, id: &'a str) -> Self {
-        Self {
-            name,
-            id,
-            client_name: String::new(),
-        }
+        Self { name, id, client_name: String::new() }
     }
 
     pub(crate) fn cluster(desired: &'a Desired) -> Self {
@@ -198,10 +194,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
     let credentials = s3.key.credentials();
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
-    let keys = Keys {
-        block,
-        s3: Some(&settings),
-    };
+    let keys = Keys { block, s3: Some(&settings) };
     let cluster = match block.cluster.known() {
         Some(name) => Name::parse(name).map_err(|error| Error::Config(error.to_string()))?,
         None => subject.name.clone(),
@@ -226,48 +219,35 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     }
     let choice = match choose(&catalogue, subject.id, &folder, from, target) {
         Err(ambiguous) if !catalogue.snapshots().is_empty() => return Err(ambiguous),
-        Err(_) if from == "latest" => Err(Error::Config(format!(
-            "there is no backup in s3://{}/{folder}",
-            settings.bucket
-        ))),
+        Err(_) if from == "latest" => {
+            Err(Error::Config(format!("there is no backup in s3://{}/{folder}", settings.bucket)))
+        }
         other => other,
     };
     let newest = |choice: &Choice| {
-        catalogue
-            .snapshots()
-            .iter()
-            .rfind(|name| name.cluster_id == choice.snapshot.cluster_id)
+        catalogue.snapshots().iter().rfind(|name| name.cluster_id == choice.snapshot.cluster_id)
     };
     if is_latest
         && let Some(name) =
             etcd_ansible::latest(&catalogue.files, choice.as_ref().ok().and_then(newest))?
     {
-        let place = Place::Bucket {
-            bucket,
-            path: format!("{folder}{name}"),
-        };
+        let place = Place::Bucket { bucket, path: format!("{folder}{name}") };
         return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
     }
     let choice = choice?;
     let (name, snapshot) = (choice.name(), choice.snapshot.snapshot());
-    let manifest = bucket
-        .read(
-            &format!("{folder}{}", choice.snapshot.manifest()),
-            MAX_MANIFEST_BYTES,
-        )
-        .await?;
+    let manifest =
+        bucket.read(&format!("{folder}{}", choice.snapshot.manifest()), MAX_MANIFEST_BYTES).await?;
     let manifest = read_manifest(&manifest, &snapshot)?;
-    let has_backups = catalogue
-        .snapshots()
-        .iter()
-        .any(|own| own.cluster_id == subject.id);
+    let has_backups = catalogue.snapshots().iter().any(|own| own.cluster_id == subject.id);
     if from == "latest"
         && has_backups
         && manifest.cluster_id != subject.id
         && manifest.client_name != subject.client_name
     {
         return Err(Error::Config(format!(
-            "the target is only in the backups of an unrelated cluster with this name. To restore those, set from = \"{snapshot}\""
+            "the target is only in the backups of an unrelated cluster with this name. To restore \
+             those, set from = \"{snapshot}\""
         )));
     }
     let deltas = point_in_time::Deltas {
@@ -277,24 +257,12 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         folder: delta::folder(&settings.prefix, &cluster),
     };
     let replay = Box::pin(deltas.replay(&choice, target)).await?;
-    let saved = Box::pin(access::find(
-        &bucket,
-        &keys,
-        &folder,
-        &catalogue.files,
-        &manifest.client_name,
-    ))
-    .await?;
-    let place = Place::Bucket {
-        path: format!("{folder}{snapshot}"),
-        bucket,
-    };
+    let saved =
+        Box::pin(access::find(&bucket, &keys, &folder, &catalogue.files, &manifest.client_name))
+            .await?;
+    let place = Place::Bucket { path: format!("{folder}{snapshot}"), bucket };
     let backup = keys.backup(place, name, Some(manifest)).await?;
-    Ok(Backup {
-        replay,
-        saved,
-        ..backup
-    })
+    Ok(Backup { replay, saved, ..backup })
 }
 
 fn choose(
@@ -307,19 +275,15 @@ fn choose(
     if let ("latest", Some(target)) = (from, target) {
         return Ok(catalogue.choose(id, target)?);
     }
-    // Accept the full path, as in the log and the `location` output, or a path relative to the folder.
+    // Accept the full path, as in the log and the `location` output, or a path relative to the
+    // folder.
     let path = from.rsplit_once(folder).map_or(from, |(_, path)| path);
     let (snapshot, _) = BackupName::parse(path).ok_or_else(|| {
-        Error::Config(format!(
-            "\"{from}\" is not the path of a backup under {folder}"
-        ))
+        Error::Config(format!("\"{from}\" is not the path of a backup under {folder}"))
     })?;
     Ok(match target {
         Some(target) => catalogue.starting_at(&[snapshot].into(), target)?,
-        None => Choice {
-            snapshot,
-            recovery: None,
-        },
+        None => Choice { snapshot, recovery: None },
     })
 }
 
@@ -346,8 +310,7 @@ async fn local(block: &RestoreConfig, from: &str) -> Result<Backup, Error> {
         Some(text) => Some(read_manifest(&text, from)?),
         None => None,
     };
-    keys.backup(Place::File(path), from.to_owned(), manifest)
-        .await
+    keys.backup(Place::File(path), from.to_owned(), manifest).await
 }
 
 fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
@@ -385,27 +348,13 @@ impl Keys<'_> {
     }
 
     fn passphrase(&self, name: &str) -> Result<String, Error> {
-        self.block
-            .source
-            .passphrase
-            .cloned()
-            .ok_or_else(|| Error::NoPassphrase(name.to_owned()))
+        self.block.source.passphrase.cloned().ok_or_else(|| Error::NoPassphrase(name.to_owned()))
     }
 
     async fn key(&self, name: &str, sealed: Option<&Sealed>) -> Result<Key, Error> {
         Ok(match (sealed, self.block.source.identity.cloned()) {
-            (
-                Some(Sealed::Kms {
-                    key_id,
-                    identity,
-                    context,
-                }),
-                _,
-            ) => {
-                let guarded = KmsCiphertext {
-                    key_id: key_id.clone(),
-                    secret: identity.clone(),
-                };
+            (Some(Sealed::Kms { key_id, identity, context }), _) => {
+                let guarded = KmsCiphertext { key_id: key_id.clone(), secret: identity.clone() };
                 Key::Identity(self.kms(key_id).await?.reveal(&guarded, context).await?)
             }
             (Some(Sealed::Passphrase { identity }), _) => {

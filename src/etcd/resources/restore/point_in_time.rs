@@ -20,11 +20,7 @@ use super::{
 pub(crate) const CONCURRENT_CHECKS: usize = 16;
 
 fn revision(block: &RestoreConfig) -> Option<i64> {
-    block
-        .to_revision
-        .known()?
-        .as_i64()
-        .filter(|revision| *revision > 0)
+    block.to_revision.known()?.as_i64().filter(|revision| *revision > 0)
 }
 
 /// Validates the target in the `restore` block of a configuration.
@@ -32,39 +28,25 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
     let mut problems = Problems::default();
     let given: Vec<_> = [
         block.to_time.known().map(|_| RestoreConfig::TO_TIME),
-        block
-            .to_revision
-            .known()
-            .map(|_| RestoreConfig::TO_REVISION),
+        block.to_revision.known().map(|_| RestoreConfig::TO_REVISION),
     ]
     .into_iter()
     .flatten()
     .collect();
-    if let Some(time) = block
-        .to_time
-        .known()
-        .filter(|time| Target::time(time).is_none())
-    {
+    if let Some(time) = block.to_time.known().filter(|time| Target::time(time).is_none()) {
         let detail = format!(
-            "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the offset, as in \
-             \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
+            "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the \
+             offset, as in \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
         );
         problems.error(BLOCK.member(RestoreConfig::TO_TIME), "Invalid time", detail);
     }
     if given.contains(&RestoreConfig::TO_REVISION) && revision(block).is_none() {
         let detail = "restore.to_revision must be a whole number greater than 0.";
-        problems.error(
-            BLOCK.member(RestoreConfig::TO_REVISION),
-            "Invalid revision",
-            detail,
-        );
+        problems.error(BLOCK.member(RestoreConfig::TO_REVISION), "Invalid revision", detail);
     }
     let from = block.from.or_default();
     let is_pinned = Target::split(&from).1.is_some();
-    let Some(name) = given
-        .first()
-        .copied()
-        .or_else(|| is_pinned.then_some(RestoreConfig::FROM))
+    let Some(name) = given.first().copied().or_else(|| is_pinned.then_some(RestoreConfig::FROM))
     else {
         return problems;
     };
@@ -74,8 +56,8 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
     }
     let is_other = !from.is_empty() && from != "latest" && !is_pinned && !from.ends_with(".db.age");
     if block.source.s3.is_null() || is_other {
-        let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and set from to \
-             \"latest\" or to the path of one of the schedule's snapshots.";
+        let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and \
+                      set from to \"latest\" or to the path of one of the schedule's snapshots.";
         problems.error(BLOCK.member(name), "This source has no deltas", detail);
     }
     problems
@@ -123,9 +105,7 @@ impl Deltas<'_> {
                 .map(|file| file.path.as_str())
                 .collect();
             for entries in recovery.deltas.chunks(CONCURRENT_CHECKS) {
-                let opened = entries
-                    .iter()
-                    .map(|entry| self.open(&paths, &folder, entry));
+                let opened = entries.iter().map(|entry| self.open(&paths, &folder, entry));
                 replay.deltas.extend(try_join_all(opened).await?);
             }
             sentences.push(recovery.describe(target));
@@ -146,17 +126,11 @@ impl Deltas<'_> {
         let (name, path) = (entry.path(), format!("{folder}{}", entry.manifest()));
         let listed = path.strip_prefix(&self.folder);
         let manifest = if listed.is_some_and(|path| paths.contains(path)) {
-            Some(read_manifest(
-                &self.bucket.read(&path, MAX_MANIFEST_BYTES).await?,
-                &name,
-            )?)
+            Some(read_manifest(&self.bucket.read(&path, MAX_MANIFEST_BYTES).await?, &name)?)
         } else {
             None
         };
-        let place = Place::Bucket {
-            bucket: self.bucket.clone(),
-            path: format!("{folder}{name}"),
-        };
+        let place = Place::Bucket { bucket: self.bucket.clone(), path: format!("{folder}{name}") };
         let delta = Box::pin(self.keys.backup(place, name, manifest)).await?;
         Ok(Box::pin(delta.verified()).await?)
     }
@@ -184,10 +158,7 @@ mod tests {
     fn rejects_a_target_that_is_invalid_or_would_be_ignored() {
         let summaries = |block: RestoreConfig| {
             let problems = check(&block).0.into_iter();
-            problems
-                .map(|problem| problem.summary)
-                .collect::<Vec<_>>()
-                .join(", ")
+            problems.map(|problem| problem.summary).collect::<Vec<_>>().join(", ")
         };
         let time = Some("2026-12-21T14:03:00+01:00");
         for (block, expected) in [
@@ -197,14 +168,8 @@ mod tests {
             (block("a.db.age", None, Some(7)), ""),
             (block("latest", Some("14:03"), None), "Invalid time"),
             (block("latest", None, Some(0)), "Invalid revision"),
-            (
-                block("latest", time, Some(7)),
-                "Conflicting restore targets",
-            ),
-            (
-                block("a.db.age@7", time, None),
-                "Conflicting restore targets",
-            ),
+            (block("latest", time, Some(7)), "Conflicting restore targets"),
+            (block("a.db.age@7", time, None), "Conflicting restore targets"),
             (block("member:1", time, None), "This source has no deltas"),
             (block("a.kms", None, Some(7)), "This source has no deltas"),
         ] {
@@ -218,14 +183,8 @@ mod tests {
     #[test]
     fn the_revision_of_a_plan_overrides_the_configured_target() {
         let configured = block("latest", Some("1970-01-01T00:01:00Z"), None);
-        assert_eq!(
-            target(&configured, "latest"),
-            ("latest", Some(Target::Time(60)))
-        );
-        assert_eq!(
-            target(&configured, "a.db.age@7"),
-            ("a.db.age", Some(Target::Revision(7)))
-        );
+        assert_eq!(target(&configured, "latest"), ("latest", Some(Target::Time(60))));
+        assert_eq!(target(&configured, "a.db.age@7"), ("a.db.age", Some(Target::Revision(7))));
         assert_eq!(target(&block("a.db.age", None, None), "a.db.age").1, None);
     }
 }

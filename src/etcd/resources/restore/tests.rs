@@ -37,10 +37,7 @@ async fn an_endless_manifest_is_refused() {
     std::os::unix::fs::symlink("/dev/zero", path("a.json")).expect("a link");
     let error = refusal(&path("a.db.age").to_string_lossy()).await;
     let message = error.to_string();
-    assert!(
-        message.ends_with("a.json failed: its size exceeds the limit of 1 MiB"),
-        "{message}"
-    );
+    assert!(message.ends_with("a.json failed: its size exceeds the limit of 1 MiB"), "{message}");
 }
 
 #[test]

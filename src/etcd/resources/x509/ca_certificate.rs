@@ -47,9 +47,7 @@ pub(crate) fn is_printable(text: &str) -> bool {
 
 fn blocks(text: &str) -> Option<Vec<CertificateDer<'static>>> {
     let text = normalize_pem(text);
-    CertificateDer::pem_slice_iter(text.as_bytes())
-        .map(Result::ok)
-        .collect()
+    CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::ok).collect()
 }
 
 fn fingerprint(der: &[u8]) -> String {
@@ -63,11 +61,7 @@ fn subtrees(found: Option<&[GeneralSubtree<'_>]>) -> Vec<Subtree> {
         GeneralName::DirectoryName(_) => Some(Subtree::Subject),
         _ => None,
     };
-    found
-        .unwrap_or_default()
-        .iter()
-        .filter_map(convert)
-        .collect()
+    found.unwrap_or_default().iter().filter_map(convert).collect()
 }
 
 fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {

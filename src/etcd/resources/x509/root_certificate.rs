@@ -14,9 +14,8 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
     text.split_inclusive(END).find_map(|text| {
         let pem = &text[text.rfind(BEGIN)?..];
         let body = pem.strip_prefix(BEGIN)?.strip_suffix(END)?;
-        let is_plain = body
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"+/=\n".contains(&byte));
+        let is_plain =
+            body.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\n".contains(&byte));
         let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
         let is_match = hex::encode(Sha256::digest(&der)) == fingerprint;
         (is_plain && is_match).then(|| format!("{pem}\n"))
@@ -42,7 +41,7 @@ pub(crate) fn trusted(
     let roots: Option<_> = texts.elements().map(|text| only(text)).collect();
     if roots.is_none() {
         let detail = "Each element must be exactly one PEM-encoded certificate, such as \
-             etcd_step_ca.main.root_certificate.";
+                      etcd_step_ca.main.root_certificate.";
         diagnostics.push(Problem::error("Invalid root certificate", detail).at(name));
     }
     Roots(roots.unwrap_or_default())
@@ -70,11 +69,7 @@ mod tests {
             format!("\u{1b}[2J{expected}\u{1b}[2JNo changes."),
             format!("{BEGIN}\n{expected}"),
         ] {
-            assert_eq!(
-                find(&text, &fingerprint),
-                Some(expected.clone()),
-                "{text:?}"
-            );
+            assert_eq!(find(&text, &fingerprint), Some(expected.clone()), "{text:?}");
         }
         let inside = expected.replace("-\n", "-\n\u{1b}[2J\n");
         for text in [other, inside, String::new()] {

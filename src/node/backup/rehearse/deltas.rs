@@ -21,8 +21,8 @@ use crate::{
 
 type Sender = mpsc::Sender<io::Result<Vec<u8>>>;
 
-/// The recovery to the newest point, from the last snapshot after which something has changed. Fails
-/// if no snapshot leads to that point. `folder` is that of the snapshots.
+/// The recovery to the newest point, from the last snapshot after which something has changed.
+/// Fails if no snapshot leads to that point. `folder` is that of the snapshots.
 pub(super) async fn choose(
     root: &Root,
     bucket: &Bucket,
@@ -30,10 +30,7 @@ pub(super) async fn choose(
     folder: &str,
 ) -> Result<Option<Recovery>, Failed> {
     let deltas = chain::files(bucket, job).await.map_err(store_failure)?;
-    let catalogue = Catalogue::new(
-        bucket.list(folder).await.map_err(store_failure)?,
-        Some(deltas),
-    );
+    let catalogue = Catalogue::new(bucket.list(folder).await.map_err(store_failure)?, Some(deltas));
     if let Some(saved_s) = catalogue.unreachable_delta_s(&job.cluster_id) {
         let why = format!(
             "no unbroken chain leads from a snapshot to the delta of {}",
@@ -44,10 +41,8 @@ pub(super) async fn choose(
     // An earlier timeline may need other keys, and cannot be compared with the cluster.
     let current =
         chain::observed_membership(job, &source::find(root, &source::request(job)).await?);
-    let newest = catalogue
-        .windows()
-        .pop()
-        .filter(|window| window.last.timeline.membership == current);
+    let newest =
+        catalogue.windows().pop().filter(|window| window.last.timeline.membership == current);
     let snapshot = newest.and_then(|window| window.last_changed_snapshot());
     Ok(catalogue
         .starting_at(&snapshot.into_iter().collect(), Target::Latest)
@@ -56,7 +51,8 @@ pub(super) async fn choose(
 }
 
 impl RestoreTest<'_> {
-    /// Applies the deltas to the fetched snapshot, and compares a member on the result with the cluster.
+    /// Applies the deltas to the fetched snapshot, and compares a member on the result with the
+    /// cluster.
     pub(super) async fn replay(
         &self,
         bucket: &Bucket,
@@ -67,36 +63,20 @@ impl RestoreTest<'_> {
         let (sender, pieces) = mpsc::channel(4);
         let (snapshot, revision) = (self.snapshot(), recovery.revision);
         let replayed = spawn_blocking(move || {
-            recover(
-                &snapshot,
-                BufReader::new(Pieces::new(pieces)),
-                revision,
-                |_| {},
-            )
+            recover(&snapshot, BufReader::new(Pieces::new(pieces)), revision, |_| {})
         });
         let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
-        let replayed = replayed
-            .await
-            .map_err(|error| Failed::internal("rehearsal", error))?;
+        let replayed = replayed.await.map_err(|error| Failed::internal("rehearsal", error))?;
         fed?;
         let replayed = replayed.map_err(|error| damaged(&recovery.name(), &error.to_string()))?;
         self.check_quota(replayed.size)?;
         let live = source::find(self.root, &source::request(self.job)).await?;
         let keys = source::count_keys(self.root, &live.query, revision).await;
-        let expected = Manifest {
-            revision_at_least: revision,
-            keys,
-            ..self.manifest.clone()
-        };
-        let test = RestoreTest {
-            manifest: &expected,
-            ..*self
-        };
+        let expected = Manifest { revision_at_least: revision, keys, ..self.manifest.clone() };
+        let test = RestoreTest { manifest: &expected, ..*self };
         let (fact, keys) = test.serve(binaries, &[]).await?;
         let found = compare(&fact, keys, &expected)?;
-        Ok(format!(
-            "the deltas were replayed to revision {revision}, and {found}"
-        ))
+        Ok(format!("the deltas were replayed to revision {revision}, and {found}"))
     }
 
     /// Sends the decrypted deltas until the receiver stops, which then reports why.
@@ -119,19 +99,15 @@ impl RestoreTest<'_> {
             };
             let identity = identity(self.job, secrets, &manifest).await?;
             let path = format!("{folder}{}", delta.path());
-            let (pieces, sender) = (
-                bucket.pieces(&path).await.map_err(store_failure)?,
-                sender.clone(),
-            );
+            let (pieces, sender) =
+                (bucket.pieces(&path).await.map_err(store_failure)?, sender.clone());
             let copied = spawn_blocking(move || {
                 let identity = String::from_utf8_lossy(identity.expose());
                 let content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;
                 copy_in_pieces(content, |piece| sender.blocking_send(Ok(piece)).is_ok())
                     .map_err(|error| error.to_string())
             });
-            let copied = copied
-                .await
-                .map_err(|error| Failed::internal("rehearsal", error))?;
+            let copied = copied.await.map_err(|error| Failed::internal("rehearsal", error))?;
             copied.map_err(|why| damaged(&path, &why))?;
         }
         Ok(())

@@ -1,8 +1,9 @@
 //! Name-constrained trust anchors (RFC 5937), derived from root certificates (ADR 21).
 //!
-//! Go enforces the name constraints of a certificate in its root pool, and does not verify its signature. An anchor is
-//! therefore the root with one more extension, and needs no private key. The DER is edited directly, because Go
-//! compares subjects byte by byte and rcgen does not preserve every subject.
+//! Go enforces the name constraints of a certificate in its root pool, and does not verify its
+//! signature. An anchor is therefore the root with one more extension, and needs no private key.
+//! The DER is edited directly, because Go compares subjects byte by byte and rcgen does not
+//! preserve every subject.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use x509_parser::{
@@ -25,8 +26,9 @@ const DNS: u8 = 0x82;
 const URI: u8 = 0x86;
 const IP: u8 = 0x87;
 
-/// An anchor for each certificate in `roots_pem`, which permits only the DNS name `name`. `None` if there is no
-/// certificate, or one that is not X.509 v3 with extensions. Without a name, the anchors are the roots.
+/// An anchor for each certificate in `roots_pem`, which permits only the DNS name `name`. `None` if
+/// there is no certificate, or one that is not X.509 v3 with extensions. Without a name, the
+/// anchors are the roots.
 pub(super) fn constrained(roots_pem: &[u8], name: &str) -> Option<String> {
     let anchors: Option<String> = Pem::iter_from_buffer(roots_pem)
         .map(|block| Some(pem(&anchor(&block.ok()?.contents, name)?)))
@@ -46,27 +48,25 @@ fn anchor(root: &[u8], name: &str) -> Option<Vec<u8>> {
     }
     let mut kept: Vec<u8> = Vec::new();
     for extension in children(children(extensions)?.first()?)? {
-        // An extension may appear only once. The root's own constraints still apply when peers and clients verify
-        // the members.
+        // An extension may appear only once. The root's own constraints still apply when peers and
+        // clients verify the members.
         if *children(extension)?.first()? != NAME_CONSTRAINTS {
             kept.extend(extension);
         }
     }
     let extensions = encode(SEQUENCE, &[&kept, &name_constraints(name)]);
-    let signed = encode(
-        SEQUENCE,
-        &[&fields.concat(), &encode(EXTENSIONS, &[&extensions])],
-    );
+    let signed = encode(SEQUENCE, &[&fields.concat(), &encode(EXTENSIONS, &[&extensions])]);
     Some(encode(SEQUENCE, &[&signed, algorithm, signature]))
 }
 
-/// The extension (RFC 5280, section 4.2.1.10). A type of name that it does not list would be unrestricted.
+/// The extension (RFC 5280, section 4.2.1.10). A type of name that it does not list would be
+/// unrestricted.
 fn name_constraints(name: &str) -> Vec<u8> {
     let subtree = |kind, base: &[u8]| encode(SEQUENCE, &[&encode(kind, &[base])]);
     let permitted = [DNS, EMAIL, URI].map(|kind| subtree(kind, name.as_bytes()));
     let excluded = [
-        // A permitted name includes its subdomains. If a cluster has no scope, those are the names of later clusters
-        // with the same name.
+        // A permitted name includes its subdomains. If a cluster has no scope, those are the names
+        // of later clusters with the same name.
         subtree(DNS, format!(".{name}").as_bytes()),
         // Address and mask of 0.0.0.0/0 and ::/0.
         subtree(IP, &[0; 8]),
@@ -74,19 +74,9 @@ fn name_constraints(name: &str) -> Vec<u8> {
     ];
     let value = encode(
         SEQUENCE,
-        &[
-            &encode(PERMITTED, &[&permitted.concat()]),
-            &encode(EXCLUDED, &[&excluded.concat()]),
-        ],
+        &[&encode(PERMITTED, &[&permitted.concat()]), &encode(EXCLUDED, &[&excluded.concat()])],
     );
-    encode(
-        SEQUENCE,
-        &[
-            &NAME_CONSTRAINTS,
-            &CRITICAL,
-            &encode(OCTET_STRING, &[&value]),
-        ],
-    )
+    encode(SEQUENCE, &[&NAME_CONSTRAINTS, &CRITICAL, &encode(OCTET_STRING, &[&value])])
 }
 
 /// The encoded elements of a constructed DER value.
@@ -120,10 +110,7 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
 fn pem(der: &[u8]) -> String {
     // 48 bytes fill a line of 64 characters.
     let lines: Vec<String> = der.chunks(48).map(|line| STANDARD.encode(line)).collect();
-    format!(
-        "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
-        lines.join("\n")
-    )
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
 }
 
 #[cfg(test)]
@@ -175,11 +162,7 @@ mod tests {
             let constraints = extension.expect("constraints").value;
             assert_eq!(
                 bases(constraints.permitted_subtrees.as_ref()),
-                [
-                    GeneralName::DNSName(NAME),
-                    GeneralName::RFC822Name(NAME),
-                    GeneralName::URI(NAME)
-                ]
+                [GeneralName::DNSName(NAME), GeneralName::RFC822Name(NAME), GeneralName::URI(NAME)]
             );
             assert_eq!(
                 bases(constraints.excluded_subtrees.as_ref()),

@@ -11,11 +11,12 @@ pub(super) struct Identity {
     pub(super) key_pem: String,
 }
 
-/// Keeps the key in `existing` if it is usable. Ed25519 signatures are deterministic, so the same key always gives the
-/// same certificate.
+/// Keeps the key in `existing` if it is usable. Ed25519 signatures are deterministic, so the same
+/// key always gives the same certificate.
 ///
-/// The certificate has no common name, because etcd would authenticate every HTTP request that lacks an `Accept` header
-/// as that user (`AuthInfoFromTLS`). It is trusted by one member only, and does not expire.
+/// The certificate has no common name, because etcd would authenticate every HTTP request that
+/// lacks an `Accept` header as that user (`AuthInfoFromTLS`). It is trusted by one member only, and
+/// does not expire.
 pub(super) fn identity(existing: &str) -> Result<Identity, rcgen::Error> {
     let key = match KeyPair::from_pem(existing) {
         Ok(key) if key.algorithm() == &PKCS_ED25519 => key,
@@ -23,16 +24,11 @@ pub(super) fn identity(existing: &str) -> Result<Identity, rcgen::Error> {
     };
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::OrganizationName, "etcd HTTP gateway");
+    params.distinguished_name.push(DnType::OrganizationName, "etcd HTTP gateway");
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    Ok(Identity {
-        certificate_pem: params.self_signed(&key)?.pem(),
-        key_pem: key.serialize_pem(),
-    })
+    Ok(Identity { certificate_pem: params.self_signed(&key)?.pem(), key_pem: key.serialize_pem() })
 }
 
 #[cfg(test)]

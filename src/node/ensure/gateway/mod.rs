@@ -14,13 +14,12 @@ pub(super) fn expand(root: &Root, item: &Item) -> Result<Vec<Item>, Failed> {
     let Some(Desired::GatewayTrust(trust)) = &item.item else {
         return Ok(vec![item.clone()]);
     };
-    let item = |file| Item {
-        item: Some(Desired::File(file)),
-    };
+    let item = |file| Item { item: Some(Desired::File(file)) };
     Ok(files(root, trust)?.map(item).into())
 }
 
-/// The key comes last: if a run is killed before a new key is written, the next one finds it missing and writes both.
+/// The key comes last: if a run is killed before a new key is written, the next one finds it
+/// missing and writes both.
 fn files(root: &Root, trust: &GatewayTrust) -> Result<[File; 2], Failed> {
     let place = root.checked_path(&trust.roots_path)?;
     let roots = bounded::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;

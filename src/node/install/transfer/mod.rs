@@ -1,7 +1,8 @@
-//! Routes of an archive other than a plain upload: from a URL, from another host, and on to other hosts.
+//! Routes of an archive other than a plain upload: from a URL, from another host, and on to other
+//! hosts.
 //!
-//! The controller always supplies the SHA-256, so neither a mirror nor a peer is trusted. What they send is verified before
-//! it is unpacked.
+//! The controller always supplies the SHA-256, so neither a mirror nor a peer is trusted. What they
+//! send is verified before it is unpacked.
 
 mod peer;
 mod spool;
@@ -18,7 +19,8 @@ use crate::{
 };
 use spool::Spool;
 
-/// How long a source may take to respond. A firewall that drops packets delays the fallback by this much.
+/// How long a source may take to respond. A firewall that drops packets delays the fallback by this
+/// much.
 const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
 /// How long a source may pause in the middle of an archive.
 const SILENCE_LIMIT: Duration = Duration::from_secs(30);
@@ -108,9 +110,7 @@ async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
     if sha256 == *expected {
         return Ok(spool);
     }
-    Err(io::Error::other(format!(
-        "the archive has SHA-256 {sha256}, expected {expected}"
-    )))
+    Err(io::Error::other(format!("the archive has SHA-256 {sha256}, expected {expected}")))
 }
 
 async fn download(url: &str, writer: &mut spool::Writer) -> io::Result<()> {

@@ -1,4 +1,5 @@
-//! Passing an archive between hosts: the client sends a token over TCP, and the server responds with the bytes and closes.
+//! Passing an archive between hosts: the client sends a token over TCP, and the server responds
+//! with the bytes and closes.
 //!
 //! The launch script (`host/launch.rs`) is a second client, which fetches the helper.
 
@@ -34,14 +35,9 @@ pub(super) async fn offer(address: &str, spool: Spool) -> io::Result<SharedArchi
     let listener = TcpListener::bind((address, 0)).await?;
     let mut random = [0; 16];
     rand::fill(&mut random).map_err(|_| io::Error::other("no random numbers are available"))?;
-    let shared = SharedArchive {
-        address: listener.local_addr()?.to_string(),
-        token: hex::encode(random),
-    };
-    tokio::spawn(timeout(
-        LIFETIME,
-        serve(listener, shared.token.clone(), spool),
-    ));
+    let shared =
+        SharedArchive { address: listener.local_addr()?.to_string(), token: hex::encode(random) };
+    tokio::spawn(timeout(LIFETIME, serve(listener, shared.token.clone(), spool)));
     Ok(shared)
 }
 

@@ -53,9 +53,7 @@ pub(super) struct Spool {
 
 impl Spool {
     pub(super) fn of(file: File) -> Self {
-        Self {
-            file: Arc::new(file),
-        }
+        Self { file: Arc::new(file) }
     }
 
     /// Reads it from the start. Several readers can run at once.

@@ -15,7 +15,8 @@ const ETCD: &str = "/opt/etcd/3.5.35/etcd";
 
 const STEP: (&str, &[u8]) = ("/opt/step", b"the server, the client and other text");
 
-/// Installs on a new host that has only step, and returns the result and whether the host has etcd afterwards.
+/// Installs on a new host that has only step, and returns the result and whether the host has etcd
+/// afterwards.
 async fn try_install_with(
     uploaded: &[u8],
     route: impl FnOnce(&mut InstallHeader),
@@ -50,10 +51,7 @@ fn recompress(dictionary: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 fn with_step(sha256: String) -> Recompressed {
-    Recompressed {
-        dictionary_path: STEP.0.to_owned(),
-        sha256,
-    }
+    Recompressed { dictionary_path: STEP.0.to_owned(), sha256 }
 }
 
 /// Serves one response, and installs from it with a password in the URL.
@@ -63,15 +61,8 @@ async fn install_from_server(status: &'static str, body: Vec<u8>) -> (InstallRes
     tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await?;
         let mut lines = BufReader::new(&mut stream).lines();
-        while lines
-            .next_line()
-            .await?
-            .is_some_and(|line| !line.is_empty())
-        {}
-        let head = format!(
-            "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n",
-            body.len()
-        );
+        while lines.next_line().await?.is_some_and(|line| !line.is_empty()) {}
+        let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n", body.len());
         stream.write_all(&[head.into_bytes(), body].concat()).await
     });
     let url = format!("http://user:planted@{address}/etcd.tar.gz?key=planted");
@@ -88,15 +79,9 @@ async fn installs_a_download_only_if_its_checksum_matches() {
         ("404 Not Found", release(), "404"),
     ] {
         let (response, is_installed) = install_from_server(status, body).await;
-        assert!(
-            !is_installed && response.binaries.is_empty(),
-            "{response:?}"
-        );
+        assert!(!is_installed && response.binaries.is_empty(), "{response:?}");
         let error = response.transfer_error;
-        assert!(
-            error.contains(reason) && !error.contains("planted"),
-            "{error}"
-        );
+        assert!(error.contains(reason) && !error.contains("planted"), "{error}");
     }
 }
 
@@ -107,15 +92,9 @@ async fn shares_an_upload_with_hosts_that_have_the_token() {
     assert!(is_installed);
     let offer = response.shared.expect("an offer");
 
-    let wrong = SharedArchive {
-        token: "0".repeat(offer.token.len()),
-        ..offer.clone()
-    };
+    let wrong = SharedArchive { token: "0".repeat(offer.token.len()), ..offer.clone() };
     let (response, is_installed) = install_with(b"", |header| header.peer = Some(wrong)).await;
-    assert!(
-        !is_installed && !response.transfer_error.is_empty(),
-        "{response:?}"
-    );
+    assert!(!is_installed && !response.transfer_error.is_empty(), "{response:?}");
 
     for _ in 0..=16 {
         let offer = Some(offer.clone());
@@ -129,10 +108,7 @@ async fn installs_an_upload_that_cannot_be_shared() {
     let share = |header: &mut InstallHeader| header.share_on = "no address".to_owned();
     let (response, is_installed) = install_with(&release(), share).await;
     assert!(is_installed && response.shared.is_none());
-    assert!(
-        response.transfer_error.contains("listening on"),
-        "{response:?}"
-    );
+    assert!(response.transfer_error.contains("listening on"), "{response:?}");
 }
 
 #[tokio::test]

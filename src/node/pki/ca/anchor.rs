@@ -1,8 +1,8 @@
 //! Creates a CA that is its own trust anchor: one that a parent CA certifies, or an imported one.
 //!
-//! Its root is a self-signed certificate with the subject and the key of the intermediate. A client that
-//! trusts that root accepts this CA's certificates, and none that the parent CA signs for others
-//! (`docs/adr/0023-own-trust-anchor.md`).
+//! Its root is a self-signed certificate with the subject and the key of the intermediate. A client
+//! that trusts that root accepts this CA's certificates, and none that the parent CA signs for
+//! others (`docs/adr/0023-own-trust-anchor.md`).
 
 use std::{error::Error, path::Path};
 
@@ -100,12 +100,7 @@ pub(super) fn install(place: &Path, intermediate_pem: &str) -> Result<bool, Fail
         let message = "the signed certificate does not have this CA's subject and key";
         return Err(Failed::invalid(path.display().to_string(), message));
     }
-    atomic::write(
-        &path,
-        intermediate_pem.as_bytes(),
-        record::root_ids(),
-        0o444,
-    )?;
+    atomic::write(&path, intermediate_pem.as_bytes(), record::root_ids(), 0o444)?;
     Ok(true)
 }
 

@@ -34,7 +34,8 @@ struct FixedName {
 }
 
 impl FixedName {
-    /// The name as the certificate has it. Consumers do not know the `certificate_domain` of their CA.
+    /// The name as the certificate has it. Consumers do not know the `certificate_domain` of their
+    /// CA.
     fn below_domain(&self, certificate: &[u8]) -> Option<ServerName<'static>> {
         let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
         let (names, ..) =
@@ -72,8 +73,7 @@ impl ServerCertVerifier for FixedName {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain
-            .verify_tls12_signature(message, certificate, signature)
+        self.chain.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -82,8 +82,7 @@ impl ServerCertVerifier for FixedName {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain
-            .verify_tls13_signature(message, certificate, signature)
+        self.chain.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -160,9 +159,7 @@ pub(crate) fn client(
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(root_pem.as_bytes()) {
         let root = root.map_err(|error| failed("the root certificate", &error))?;
-        roots
-            .add(root)
-            .map_err(|error| failed("the root certificate", &error))?;
+        roots.add(root).map_err(|error| failed("the root certificate", &error))?;
     }
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))

@@ -48,11 +48,7 @@ impl Configuration {
         let path = place.join(CONFIGURATION);
         let unavailable = |why: String| {
             let shown = path.display().to_string();
-            Failed::new(
-                Kind::CaUnavailable,
-                &shown,
-                format!("{shown} cannot be read: {why}"),
-            )
+            Failed::new(Kind::CaUnavailable, &shown, format!("{shown} cannot be read: {why}"))
         };
         let text = input::read(&path, input::TEXT_FILE_BYTES)
             .map_err(|error| unavailable(error.to_string()))?;
@@ -60,11 +56,7 @@ impl Configuration {
     }
 
     pub(crate) fn provisioners(&self) -> Vec<String> {
-        self.authority
-            .provisioners
-            .iter()
-            .map(|provisioner| provisioner.name.clone())
-            .collect()
+        self.authority.provisioners.iter().map(|provisioner| provisioner.name.clone()).collect()
     }
 
     /// The provisioner whose public key belongs to `key`.
@@ -90,11 +82,7 @@ impl Configuration {
             .iter()
             .find(|name| is_reserved_ca_name(name))
             .or_else(|| self.dns_names.iter().find(|name| *name == LOCALHOST))
-            .or_else(|| {
-                self.dns_names
-                    .iter()
-                    .find(|name| name.parse::<IpAddr>().is_err())
-            })
+            .or_else(|| self.dns_names.iter().find(|name| name.parse::<IpAddr>().is_err()))
             .or_else(|| self.dns_names.first())
             .map(String::as_str)
             .ok_or_else(|| Failed::new(Kind::CaUnavailable, "dnsNames", "ca.json has no dnsNames"))
@@ -188,23 +176,13 @@ mod tests {
         assert!(
             !text.contains("encryptedKey") && !text.contains("\"d\":") && !text.contains("\"db\"")
         );
-        assert_eq!(
-            text,
-            render(&request(), &key, Kept::default()),
-            "rendering is deterministic"
-        );
+        assert_eq!(text, render(&request(), &key, Kept::default()), "rendering is deterministic");
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         assert_eq!(configuration.provisioners(), ["etcd-provisioner"]);
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));
-        assert_eq!(
-            configuration.provisioner(&KeyPair::generate().expect("another")),
-            None
-        );
+        assert_eq!(configuration.provisioner(&KeyPair::generate().expect("another")), None);
         assert_eq!(configuration.own_name().expect("a name"), "localhost");
-        assert!(
-            !configuration.has_reserved_name(),
-            "as older versions wrote it"
-        );
+        assert!(!configuration.has_reserved_name(), "as older versions wrote it");
         assert_eq!(configuration.own_address(), IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
 
@@ -228,10 +206,7 @@ mod tests {
             ("[::]:9000", "127.0.0.1"),
             ("[fd00::1]:9000", "fd00::1"),
         ] {
-            let request = InitialiseCaRequest {
-                listen: listen.to_owned(),
-                ..request()
-            };
+            let request = InitialiseCaRequest { listen: listen.to_owned(), ..request() };
             let configuration: Configuration =
                 serde_json::from_str(&render(&request, &key, Kept::default())).expect("readable");
             assert_eq!(configuration.own_address().to_string(), expected);

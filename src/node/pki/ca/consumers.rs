@@ -73,27 +73,14 @@ impl Register {
 }
 
 fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
-    lock::take(
-        root,
-        &lock::name_of("register", directory),
-        holder,
-        LOCK_TIMEOUT,
-    )
+    lock::take(root, &lock::name_of("register", directory), holder, LOCK_TIMEOUT)
 }
 
 /// Registers a consumer. Fails if the name is registered with a different ID.
 pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
-    let Consumer {
-        name,
-        id,
-        record,
-        client_name,
-    } = consumer;
+    let Consumer { name, id, record, client_name } = consumer;
     if name.is_empty() || id.is_empty() {
-        return Err(Failed::invalid(
-            "consumer",
-            "the consumer has no name or no ID",
-        ));
+        return Err(Failed::invalid("consumer", "the consumer has no name or no ID"));
     }
     let place = root.checked_path(directory)?;
     let _lock = lock(root, directory, name)?;
@@ -135,11 +122,7 @@ pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<O
 pub(crate) fn reregister(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
     let directory = &request.ca_directory;
     Configuration::load(&root.checked_path(directory)?)?;
-    add(
-        root,
-        directory,
-        &request.consumer.clone().unwrap_or_default(),
-    )
+    add(root, directory, &request.consumer.clone().unwrap_or_default())
 }
 
 /// Removes a consumer, if its ID matches.
@@ -203,9 +186,6 @@ mod tests {
         std::fs::create_dir_all(&place).expect("a directory");
         std::fs::write(Register::path(&place), "{}").expect("a broken register");
         assert!(add(&root, "/etc/step-ca", &consumer("k8s", "1")).is_err());
-        assert_eq!(
-            std::fs::read(Register::path(&place)).expect("still there"),
-            b"{}"
-        );
+        assert_eq!(std::fs::read(Register::path(&place)).expect("still there"), b"{}");
     }
 }

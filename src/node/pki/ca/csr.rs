@@ -41,10 +41,8 @@ fn rejection(request: &SignRequest, der: &[u8]) -> Option<String> {
         return Some("its signature is invalid".to_owned());
     }
     let subject = &csr.certification_request_info.subject;
-    let common_names: Vec<&str> = subject
-        .iter_common_name()
-        .filter_map(|name| name.as_str().ok())
-        .collect();
+    let common_names: Vec<&str> =
+        subject.iter_common_name().filter_map(|name| name.as_str().ok()).collect();
     let expected = [request.common_name.as_str()];
     let expected = &expected[..usize::from(!request.common_name.is_empty())];
     if common_names != expected || subject.iter_attributes().count() != expected.len() {
@@ -100,15 +98,9 @@ mod tests {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.distinguished_name = rcgen::DistinguishedName::new();
-        params
-            .distinguished_name
-            .push(DnType::CommonName, common_name);
+        params.distinguished_name.push(DnType::CommonName, common_name);
         params.subject_alt_names = sans;
-        params
-            .serialize_request(&key)
-            .expect("a request")
-            .pem()
-            .expect("PEM")
+        params.serialize_request(&key).expect("a request").pem().expect("PEM")
     }
 
     fn dns(name: &str) -> SanType {
@@ -166,10 +158,7 @@ mod tests {
     #[test]
     fn rejects_a_tampered_csr() {
         let pem = csr("k8s.peer.etcd.internal", good_names());
-        let mut block = Pem::iter_from_buffer(pem.as_bytes())
-            .next()
-            .expect("one")
-            .expect("PEM");
+        let mut block = Pem::iter_from_buffer(pem.as_bytes()).next().expect("one").expect("PEM");
         let at = block
             .contents
             .windows(3)
@@ -181,13 +170,7 @@ mod tests {
         let changed = format!(
             "-----BEGIN CERTIFICATE REQUEST-----\n{text}\n-----END CERTIFICATE REQUEST-----\n"
         );
-        assert!(
-            check(&request(changed))
-                .expect_err("changed")
-                .0
-                .message
-                .contains("signature")
-        );
+        assert!(check(&request(changed)).expect_err("changed").0.message.contains("signature"));
     }
 
     #[test]
@@ -247,10 +230,7 @@ mod tests {
                 id: "1".to_owned(),
                 ..Consumer::default()
             }),
-            ..request(csr(
-                "main.peer.etcd.internal",
-                vec![dns("Main.ca.etcd.internal")],
-            ))
+            ..request(csr("main.peer.etcd.internal", vec![dns("Main.ca.etcd.internal")]))
         };
         let failed = check(&expected).expect_err("that of the CA");
         assert_eq!(failed.0.kind(), Kind::NamesRefused);

@@ -1,6 +1,8 @@
-//! An external step-ca: fetches its root, and requests certificates with one-time tokens from the controller.
+//! An external step-ca: fetches its root, and requests certificates with one-time tokens from the
+//! controller.
 //!
-//! Requests are sent from the host that needs the certificate, which must reach the CA for renewals anyway.
+//! Requests are sent from the host that needs the certificate, which must reach the CA for renewals
+//! anyway.
 
 use provisioner::http::{MAX_RESPONSE_BYTES, read};
 use reqwest::Client;
@@ -40,10 +42,7 @@ async fn find(urls: &[String], fingerprint: &str) -> Result<(String, String), Fa
         errors.push(format!("{url}: {why}"));
     }
     let subject = urls.first().map_or("urls", String::as_str);
-    let message = format!(
-        "no CA with the root {fingerprint} is reachable: {}",
-        errors.join("; ")
-    );
+    let message = format!("no CA with the root {fingerprint} is reachable: {}", errors.join("; "));
     Err(Failed::new(Kind::CaUnavailable, subject, message))
 }
 
@@ -68,18 +67,14 @@ pub(super) async fn sign(request: &SignRequest, ca: &ExternalCa) -> Result<SignR
         let message = format!("the CA at {url} did not sign the certificate for {name}: {why}");
         Failed::new(Kind::CaRefused, name, message)
     };
-    let answer = read(answer.await, MAX_RESPONSE_BYTES)
-        .await
-        .map_err(refused)?;
+    let answer = read(answer.await, MAX_RESPONSE_BYTES).await.map_err(refused)?;
     let signed: Signed =
         serde_json::from_str(&answer).map_err(|error| refused(error.to_string()))?;
-    Ok(SignResponse {
-        chain_pem: signed.chain_pem(),
-        root_pem,
-    })
+    Ok(SignResponse { chain_pem: signed.chain_pem(), root_pem })
 }
 
-/// Fetches a provisioner's encrypted key, which is public, for a controller that cannot reach the CA.
+/// Fetches a provisioner's encrypted key, which is public, for a controller that cannot reach the
+/// CA.
 pub(crate) async fn encrypted_key(
     urls: &[String],
     fingerprint: &str,
@@ -121,13 +116,16 @@ mod tests {
                 };
                 let start = parameter("cursor=").unwrap_or(0);
                 let end = count.min(start + parameter("limit=").unwrap_or(20).min(100));
-                let one = |index| json!({"name": format!("p{index}"), "encryptedKey": "x", "template": "t".repeat(4096)});
-                let next = if end < count {
-                    end.to_string()
-                } else {
-                    String::new()
+                let one = |index| {
+                    json!({
+                        "name": format!("p{index}"), "encryptedKey": "x",
+                        "template": "t".repeat(4096)
+                    })
                 };
-                let page = json!({"provisioners": (start..end).map(one).collect::<Vec<_>>(), "nextCursor": next});
+                let next = if end < count { end.to_string() } else { String::new() };
+                let page = json!({
+                    "provisioners": (start..end).map(one).collect::<Vec<_>>(), "nextCursor": next
+                });
                 let answer = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{page}");
                 let _ = stream.write_all(answer.as_bytes());
             }
@@ -140,9 +138,6 @@ mod tests {
     async fn finds_a_provisioner_on_a_later_page() {
         assert_eq!(look_up("p129", 130).await.as_deref(), Ok("x"));
         let absent = look_up("p130", 130).await.expect_err("no such provisioner");
-        assert!(
-            absent.contains("no JWK provisioner with this name"),
-            "{absent}"
-        );
+        assert!(absent.contains("no JWK provisioner with this name"), "{absent}");
     }
 }

@@ -37,12 +37,7 @@ pub(crate) fn initialise(
     let step = root.checked_path(&request.step_path)?.display().to_string();
     // Concurrent runs would create two roots.
     let _lock = lock(root, &request.directory, operator)?;
-    let InitialiseCaRequest {
-        owner,
-        id,
-        directory,
-        ..
-    } = request;
+    let InitialiseCaRequest { owner, id, directory, .. } = request;
     let is_known = !request.root_fingerprint.is_empty()
         && input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)
             .is_ok_and(|pem| x509::fingerprint(&pem) == request.root_fingerprint);
@@ -149,12 +144,7 @@ fn intermediate_hours(place: &Path, request: &InitialiseCaRequest) -> u32 {
 
 /// Locks a CA's directory against concurrent creation or replacement of keys.
 pub(super) fn lock(root: &Root, directory: &str, operator: &str) -> Result<Lock, Failed> {
-    lock::take(
-        root,
-        &lock::name_of("initialise", directory),
-        operator,
-        LOCK_TIMEOUT,
-    )
+    lock::take(root, &lock::name_of("initialise", directory), operator, LOCK_TIMEOUT)
 }
 
 /// Records the directory as the CA's data, and creates step-ca's user. A non-empty unmanaged
@@ -181,11 +171,7 @@ pub(super) fn track(
         Ownership::Own | Ownership::Unknown => {}
     }
     ledger.track(root, owner, directory, ItemKind::Data, None);
-    let user = User {
-        name: user(directory),
-        home: directory.clone(),
-        group: String::new(),
-    };
+    let user = User { name: user(directory), home: directory.clone(), group: String::new() };
     account::track(root, &mut ledger, owner, &user)?;
     if ledger != before {
         ledger.save(root)?;
@@ -204,10 +190,5 @@ fn create_provisioner_key(place: &Path) -> Result<(), Failed> {
             format!("generating the provisioner key failed: {error}"),
         )
     })?;
-    atomic::write(
-        &path,
-        Secret::new(key.serialize_pem()).expose(),
-        record::root_ids(),
-        0o400,
-    )
+    atomic::write(&path, Secret::new(key.serialize_pem()).expose(), record::root_ids(), 0o400)
 }

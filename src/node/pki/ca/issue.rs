@@ -56,20 +56,16 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
 fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
     let owner = ledger.owners.get(&ca::owner(ca));
-    let manifest = owner
-        .and_then(|owner| Manifest::parse(&owner.manifest))
-        .ok_or_else(|| {
-            Failed::invalid(ca.as_str(), format!("CA {ca} does not exist on this host"))
-                .hint("Run this command on the CA's active node.")
-        })?;
+    let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest)).ok_or_else(|| {
+        Failed::invalid(ca.as_str(), format!("CA {ca} does not exist on this host"))
+            .hint("Run this command on the CA's active node.")
+    })?;
     let instance = manifest.instance.as_deref().map(Name::parse).transpose();
     let instance = instance.map_err(|error| Failed::invalid(ca.as_str(), error.to_string()))?;
     let directory = ca::directory(instance.as_ref());
     check_active(root, &directory)?;
     let place = root.checked_path(&directory)?;
-    let client_name = Register::load(&place)?
-        .client_names
-        .remove(cluster.as_str());
+    let client_name = Register::load(&place)?.client_names.remove(cluster.as_str());
     let client_name = client_name.ok_or_else(|| {
         Failed::invalid(
             cluster.as_str(),

@@ -89,12 +89,7 @@ pub(super) fn create(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool
         (false, true) => return Err(incomplete_pair(&paths.certificate, &paths.key)),
     }
     if !paths.password.exists() {
-        atomic::write(
-            &paths.password,
-            Secret::random(32).expose(),
-            record::root_ids(),
-            0o400,
-        )?;
+        atomic::write(&paths.password, Secret::random(32).expose(), record::root_ids(), 0o400)?;
     }
     let failed = |path: &Path, error: &io::Error| Failed::io("creating", path, error);
     match fs::remove_dir_all(&paths.unfinished) {
@@ -123,57 +118,30 @@ fn is_complete(place: &Path, stage: &str) -> bool {
 
 fn run_step(place: &Path, step: &str, stage: &Stage<'_>, new: &Paths) -> Result<(), Failed> {
     let text = |path: &Path| path.display().to_string();
-    let (certificate, key) = (
-        text(&new.unfinished.join("certificate")),
-        text(&new.unfinished.join("key")),
-    );
+    let (certificate, key) =
+        (text(&new.unfinished.join("certificate")), text(&new.unfinished.join("key")));
     let (profile, password) = (format!("{}-ca", stage.name), text(&new.password));
     let lifetime = format!("{}h", stage.lifetime_hours);
     let mut arguments = vec!["certificate", "create", &stage.subject, &certificate, &key];
     arguments.extend(["--profile", &profile, "--not-after", &lifetime]);
-    arguments.extend([
-        "--kty",
-        "EC",
-        "--curve",
-        "P-256",
-        "--password-file",
-        &password,
-    ]);
+    arguments.extend(["--kty", "EC", "--curve", "P-256", "--password-file", &password]);
     let issuer = stage.issuer.map(|issuer| {
         let issuer = paths(place, issuer);
-        [
-            text(&issuer.certificate),
-            text(&issuer.key),
-            text(&issuer.password),
-        ]
+        [text(&issuer.certificate), text(&issuer.key), text(&issuer.password)]
     });
     if let Some([certificate, key, password]) = &issuer {
-        arguments.extend([
-            "--ca",
-            certificate,
-            "--ca-key",
-            key,
-            "--ca-password-file",
-            password,
-        ]);
+        arguments.extend(["--ca", certificate, "--ca-key", key, "--ca-password-file", password]);
     }
     // Keep step from reading the user's own configuration.
     let home = text(&new.unfinished);
-    command::run_with(
-        step,
-        &arguments,
-        &[("STEPPATH", &home), ("HOME", &home)],
-        TIMEOUT,
-    )
-    .map(|_| ())
+    command::run_with(step, &arguments, &[("STEPPATH", &home), ("HOME", &home)], TIMEOUT)
+        .map(|_| ())
 }
 
 /// Moves a complete pair into place, key first. Files that were already moved are skipped.
 fn move_into_place(paths: &Paths) -> Result<(), Failed> {
-    for (name, to, mode) in [
-        ("key", &paths.key, 0o400),
-        ("certificate", &paths.certificate, 0o444),
-    ] {
+    for (name, to, mode) in [("key", &paths.key, 0o400), ("certificate", &paths.certificate, 0o444)]
+    {
         let from = paths.complete.join(name);
         if from.exists() {
             fs::set_permissions(&from, Permissions::from_mode(mode))
@@ -196,16 +164,12 @@ fn incomplete_pair(missing: &Path, existing: &Path) -> Failed {
     )
     .hint(
         "Restore it from a standby or a backup. Generating a new one would invalidate every \
-     certificate of this CA.",
+         certificate of this CA.",
     )
 }
 
 fn check_password_exists(paths: &Paths) -> Result<(), Failed> {
-    if paths.password.exists() {
-        Ok(())
-    } else {
-        Err(incomplete_pair(&paths.password, &paths.key))
-    }
+    if paths.password.exists() { Ok(()) } else { Err(incomplete_pair(&paths.password, &paths.key)) }
 }
 
 #[cfg(test)]
@@ -241,10 +205,7 @@ mod tests {
         assert_eq!(failed.0.kind(), Kind::NotFound);
         assert_eq!(fs::read(&paths.key).expect("untouched"), b"key");
         fs::write(&paths.certificate, "certificate").expect("a file");
-        assert!(
-            create(directory.path(), "/bin/false", &stage()).is_err(),
-            "no password"
-        );
+        assert!(create(directory.path(), "/bin/false", &stage()).is_err(), "no password");
         fs::write(&paths.password, "password").expect("a file");
         assert!(!create(directory.path(), "/bin/false", &stage()).expect("whole"));
     }

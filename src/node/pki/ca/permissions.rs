@@ -19,12 +19,8 @@ use crate::{
 };
 
 /// The CA's directory and its subdirectories, with their modes.
-const DIRECTORIES: [(&str, u32); 4] = [
-    ("", 0o755),
-    ("certs", 0o755),
-    ("config", 0o755),
-    ("secrets", 0o710),
-];
+const DIRECTORIES: [(&str, u32); 4] =
+    [("", 0o755), ("certs", 0o755), ("config", 0o755), ("secrets", 0o710)];
 
 /// Files that are written once, with their modes.
 pub(super) const FILES: [(&str, u32); 10] = [
@@ -126,11 +122,7 @@ fn is_exposed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
 
 fn is_unreadable(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
     let is_in_group = Some(found.gid()) == service;
-    let granted = if is_in_group {
-        found.mode() >> 3
-    } else {
-        found.mode()
-    };
+    let granted = if is_in_group { found.mode() >> 3 } else { found.mode() };
     (is_for_service(mode) && !is_in_group) || (mode >> 3) & 0o7 & !granted != 0
 }
 

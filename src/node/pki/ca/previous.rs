@@ -34,21 +34,12 @@ use crate::{
 const STOP_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The settings of ca.json that are carried over, or that clients do not notice.
-const SETTINGS: [&str; 10] = [
-    "root",
-    "crt",
-    "key",
-    "address",
-    "dnsNames",
-    "authority",
-    "logger",
-    "db",
-    "tls",
-    "commonName",
-];
+const SETTINGS: [&str; 10] =
+    ["root", "crt", "key", "address", "dnsNames", "authority", "logger", "db", "tls", "commonName"];
 const AUTHORITY_SETTINGS: [&str; 3] = ["provisioners", "claims", "backdate"];
 
-/// What the new ca.json keeps. step-ca renews a certificate only if it has the provisioner that issued it.
+/// What the new ca.json keeps. step-ca renews a certificate only if it has the provisioner that
+/// issued it.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Kept {
     pub(super) dns_names: Vec<String>,
@@ -92,7 +83,8 @@ fn check_dependents(unit: &str) -> Result<(), String> {
     let dependents = unit::dependents(unit).map_err(|failed| failed.to_string())?;
     dependents.into_iter().min().map_or(Ok(()), |(name, directive)| {
         Err(format!(
-            "{name} would stop with it. Remove {directive}={unit} from that unit, and run `systemctl daemon-reload`"
+            "{name} would stop with it. Remove {directive}={unit} from that unit, and run \
+             `systemctl daemon-reload`"
         ))
     })
 }
@@ -101,10 +93,7 @@ fn describe(previous: Result<Previous<'_>, String>) -> PreviousCa {
     let previous = match previous {
         Ok(previous) => previous,
         Err(obstacle) => {
-            return PreviousCa {
-                obstacle,
-                ..PreviousCa::default()
-            };
+            return PreviousCa { obstacle, ..PreviousCa::default() };
         }
     };
     let (kept, keys) = (previous.kept(), previous.keys());
@@ -140,12 +129,7 @@ pub(super) fn adopt(
             .hint("It was not stopped. Correct this, and apply again.")
     })?;
     for (name, content) in files {
-        atomic::write(
-            &place.join(name),
-            content.expose(),
-            record::root_ids(),
-            0o400,
-        )?;
+        atomic::write(&place.join(name), content.expose(), record::root_ids(), 0o400)?;
     }
     Ok(true)
 }
@@ -160,25 +144,17 @@ pub(super) fn kept(place: &Path, request: &InitialiseCaRequest) -> Result<Kept, 
         .map_err(|error| Failed::io("reading", &path, &error))?;
     serde_json::from_slice(&text).map_err(|error| {
         let shown = path.display().to_string();
-        Failed::new(
-            Kind::BrokenFile,
-            &shown,
-            format!("{shown} is invalid: {error}"),
-        )
-        .hint("Delete it on the active node. The next apply copies it again.")
+        Failed::new(Kind::BrokenFile, &shown, format!("{shown} is invalid: {error}"))
+            .hint("Delete it on the active node. The next apply copies it again.")
     })
 }
 
-/// Disables and stops the previous unit, provided that a CA with the same root is ready to replace it.
+/// Disables and stops the previous unit, provided that a CA with the same root is ready to replace
+/// it.
 pub(crate) fn retire(root: &Root, request: &RetireCaRequest) -> Result<Outcome, Failed> {
     let (unit, place) = (&request.unit, root.checked_path(&request.ca_directory)?);
-    let refuse = |why: String| {
-        Failed::new(
-            Kind::Conflict,
-            unit,
-            format!("{unit} was not stopped: {why}"),
-        )
-    };
+    let refuse =
+        |why: String| Failed::new(Kind::Conflict, unit, format!("{unit} was not stopped: {why}"));
     signing_key::test_signing(&place).map_err(refuse)?;
     let own = input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES).unwrap_or_default();
     if describe(load(root, unit)).root_fingerprint != x509::fingerprint(&own) {
@@ -204,9 +180,7 @@ fn load<'a>(root: &'a Root, unit: &str) -> Result<Previous<'a>, String> {
     let property =
         unit::properties(unit, "WorkingDirectory").map_err(|failed| failed.to_string())?;
     // systemd prefixes an optional directory with "!" or "-".
-    let directory = property
-        .find('/')
-        .map_or("", |start| property[start..].trim_end());
+    let directory = property.find('/').map_or("", |start| property[start..].trim_end());
     Previous::read(root, &command, directory)
 }
 
@@ -250,11 +224,7 @@ impl<'a> Previous<'a> {
     fn read(root: &'a Root, command: &str, directory: &str) -> Result<Self, String> {
         let absolute = |path: &str| {
             let joined = Path::new("/").join(directory).join(path);
-            joined
-                .components()
-                .collect::<PathBuf>()
-                .display()
-                .to_string()
+            joined.components().collect::<PathBuf>().display().to_string()
         };
         let mut words = command.split_whitespace();
         if words.next().and_then(|binary| binary.rsplit('/').next()) != Some("step-ca") {
@@ -293,7 +263,8 @@ impl<'a> Previous<'a> {
         let names = self.settings["dnsNames"].as_array().into_iter().flatten();
         let provisioners = authority["provisioners"].as_array().into_iter().flatten();
         let with_claims = |provisioner: &Json| {
-            // A provisioner must not inherit the lifetimes of the new ca.json. These are step-ca's defaults.
+            // A provisioner must not inherit the lifetimes of the new ca.json. These are step-ca's
+            // defaults.
             let mut claims = json!({
                 "minTLSCertDuration": "5m",
                 "maxTLSCertDuration": "24h",
@@ -315,13 +286,13 @@ impl<'a> Previous<'a> {
         }
     }
 
-    /// Fails for features that the new CA would lose, because it has no database and reads only its own directory.
+    /// Fails for features that the new CA would lose, because it has no database and reads only its
+    /// own directory.
     fn check_settings(&self) -> Result<(), String> {
         let authority = &self.settings["authority"];
-        for (settings, known) in [
-            (&self.settings, &SETTINGS[..]),
-            (authority, &AUTHORITY_SETTINGS[..]),
-        ] {
+        for (settings, known) in
+            [(&self.settings, &SETTINGS[..]), (authority, &AUTHORITY_SETTINGS[..])]
+        {
             let mut all = settings.as_object().into_iter().flatten();
             let other = all.find(|(name, value)| !known.contains(&name.as_str()) && is_set(value));
             if let Some((name, _)) = other {
@@ -330,10 +301,7 @@ impl<'a> Previous<'a> {
         }
         for provisioner in authority["provisioners"].as_array().into_iter().flatten() {
             let (name, kind) = (&provisioner["name"], &provisioner["type"]);
-            if !kind
-                .as_str()
-                .is_some_and(|kind| kind.eq_ignore_ascii_case("JWK"))
-            {
+            if !kind.as_str().is_some_and(|kind| kind.eq_ignore_ascii_case("JWK")) {
                 return Err(format!(
                     "its provisioner {name} has the type {kind}, and only JWK is supported"
                 ));
@@ -371,7 +339,8 @@ impl<'a> Previous<'a> {
         let intermediate = read_file(self.root, key_path)?;
         if !is_key_of(&der, &intermediate, &password) {
             return Err(format!(
-                "{key_path} is not the key of {path}, or the unit's --password-file does not decrypt it"
+                "{key_path} is not the key of {path}, or the unit's --password-file does not \
+                 decrypt it"
             ));
         }
         // `step ca init` writes both keys to one directory, with the same password.
@@ -385,7 +354,8 @@ impl<'a> Previous<'a> {
         })
     }
 
-    /// The files that `place` lacks, in the order in which they are written. `known` is the root in the state, if any.
+    /// The files that `place` lacks, in the order in which they are written. `known` is the root in
+    /// the state, if any.
     fn files(&self, place: &Path, known: &str) -> Result<Vec<(&'static str, Secret)>, String> {
         let keys = self.keys()?;
         let own = input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)
@@ -408,10 +378,7 @@ impl<'a> Previous<'a> {
         files.extend([
             (INTERMEDIATE_PAIR.password, keys.password),
             (INTERMEDIATE_PAIR.key, keys.intermediate),
-            (
-                INTERMEDIATE_PAIR.certificate,
-                certificate(&keys.intermediate_der),
-            ),
+            (INTERMEDIATE_PAIR.certificate, certificate(&keys.intermediate_der)),
             (ROOT, certificate(&self.root_der)),
         ]);
         Ok(files)

@@ -19,10 +19,7 @@ impl Signed {
         } else {
             self.chain.iter().collect()
         };
-        parts
-            .into_iter()
-            .flat_map(|part| [part.trim_end(), "\n"])
-            .collect()
+        parts.into_iter().flat_map(|part| [part.trim_end(), "\n"]).collect()
     }
 }
 
@@ -32,11 +29,7 @@ mod tests {
 
     #[test]
     fn joins_the_whole_chain() {
-        let signed = Signed {
-            crt: "leaf\n".into(),
-            ca: "ca".into(),
-            chain: Vec::new(),
-        };
+        let signed = Signed { crt: "leaf\n".into(), ca: "ca".into(), chain: Vec::new() };
         assert_eq!(signed.chain_pem(), "leaf\nca\n");
         let chain = vec!["leaf".into(), "one\n".into(), "two".into()];
         assert_eq!(Signed { chain, ..signed }.chain_pem(), "leaf\none\ntwo\n");

@@ -3,8 +3,8 @@
 //! step-ca renews any certificate of its provisioners for whoever holds the key. The helper
 //! therefore signs these certificates itself, naming a provisioner that step-ca does not have.
 //!
-//! Certificates without a common name are signed here too, because step-ca cannot issue them. Unless they are
-//! short-lived, they name no provisioner, so step-ca renews them.
+//! Certificates without a common name are signed here too, because step-ca cannot issue them.
+//! Unless they are short-lived, they name no provisioner, so step-ca renews them.
 
 use std::{error::Error, path::Path};
 
@@ -74,14 +74,10 @@ fn certify(
     let mut params = CertificateParams::new(request.dns_names.clone())?;
     params.distinguished_name = DistinguishedName::new();
     if !request.common_name.is_empty() {
-        params
-            .distinguished_name
-            .push(DnType::CommonName, &request.common_name);
+        params.distinguished_name.push(DnType::CommonName, &request.common_name);
     }
     for address in &request.ip_addresses {
-        params
-            .subject_alt_names
-            .push(SanType::IpAddress(address.parse()?));
+        params.subject_alt_names.push(SanType::IpAddress(address.parse()?));
     }
     let mut serial = [0; 16];
     aws_lc_rs::rand::fill(&mut serial)?;
@@ -96,10 +92,8 @@ fn certify(
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     params.use_authority_key_identifier_extension = true;
     if request.is_short_lived || !request.common_name.is_empty() {
-        params.custom_extensions = vec![CustomExtension::from_oid_content(
-            &PROVISIONER,
-            NO_PROVISIONER.to_vec(),
-        )];
+        params.custom_extensions =
+            vec![CustomExtension::from_oid_content(&PROVISIONER, NO_PROVISIONER.to_vec())];
     }
     let issuer = Issuer::from_ca_cert_pem(&intermediate, signer)?;
     let draft = params.signed_by(key, &issuer)?;

@@ -43,11 +43,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
     let unavailable = |why: String| {
         let shown = place.display().to_string();
-        Failed::new(
-            Kind::CaUnavailable,
-            &shown,
-            format!("there is no usable CA in {shown}: {why}"),
-        )
+        Failed::new(Kind::CaUnavailable, &shown, format!("there is no usable CA in {shown}: {why}"))
     };
     let pem = input::read(place.join(PROVISIONER_KEY), input::SMALL_FILE_BYTES)
         .map(Secret::new)
@@ -73,10 +69,7 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
         move || prepare(&root, &request)
     });
     let prepared = prepared.await.map_err(|error| {
-        Failed::internal(
-            "Sign",
-            format!("preparing the signing request was aborted: {error}"),
-        )
+        Failed::internal("Sign", format!("preparing the signing request was aborted: {error}"))
     })??;
     if request.common_name.is_empty() {
         // step-ca takes the common name from the token's subject, which must not be empty.
@@ -84,10 +77,7 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     }
     let (client, url) = loopback(&prepared.configuration, request.ca_port, &prepared.root_pem)?;
     let signed = post(&client, &url, &request, &prepared).await?;
-    Ok(SignResponse {
-        chain_pem: signed.chain_pem(),
-        root_pem: prepared.root_pem,
-    })
+    Ok(SignResponse { chain_pem: signed.chain_pem(), root_pem: prepared.root_pem })
 }
 
 /// Whether the last apply recorded this CA node as a standby.
@@ -130,33 +120,19 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
     let root_path = place.join(ROOT);
     let root_pem = input::read_to_string(&root_path, input::SMALL_FILE_BYTES).map_err(|error| {
         let shown = root_path.display().to_string();
-        Failed::new(
-            Kind::CaUnavailable,
-            &shown,
-            format!("reading {shown} failed: {error}"),
-        )
+        Failed::new(Kind::CaUnavailable, &shown, format!("reading {shown} failed: {error}"))
     })?;
     let consumer = request.consumer.clone().unwrap_or_default();
     consumers::add(root, &request.ca_directory, &consumer)?;
     // Check this after registering, so that a standby knows the consumer if it has to take over.
     check_active(root, &request.ca_directory)?;
-    Ok(Prepared {
-        configuration,
-        root_pem,
-        der,
-        key,
-    })
+    Ok(Prepared { configuration, root_pem, der, key })
 }
 
 /// The request body. Each attempt needs a new token, because step-ca rejects tokens that predate
 /// its start.
 fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
-    let Prepared {
-        configuration,
-        root_pem,
-        der,
-        key,
-    } = prepared;
+    let Prepared { configuration, root_pem, der, key } = prepared;
     let provisioner = configuration.provisioner(key).ok_or_else(|| {
         Failed::new(
             Kind::CaUnavailable,
@@ -164,12 +140,8 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
             "ca.json has no provisioner that matches this host's provisioner key",
         )
     })?;
-    let sans: Vec<String> = request
-        .dns_names
-        .iter()
-        .chain(&request.ip_addresses)
-        .cloned()
-        .collect();
+    let sans: Vec<String> =
+        request.dns_names.iter().chain(&request.ip_addresses).cloned().collect();
     let now = clock::now_ms() / 1000;
     let grant = Grant {
         validity_s: now..now + TOKEN_LIFETIME_S,
@@ -207,12 +179,7 @@ async fn post(
 ) -> Result<Signed, Failed> {
     let deadline = Instant::now() + STARTUP_TIMEOUT;
     let response = loop {
-        match client
-            .post(format!("{url}/1.0/sign"))
-            .json(&body(request, prepared)?)
-            .send()
-            .await
-        {
+        match client.post(format!("{url}/1.0/sign")).json(&body(request, prepared)?).send().await {
             // The host's clock may have been set back slightly since step-ca started.
             Ok(response)
                 if response.status() == StatusCode::UNAUTHORIZED && Instant::now() < deadline =>
@@ -228,10 +195,7 @@ async fn post(
                 return Err(Failed::new(
                     Kind::CaUnavailable,
                     &request.ca_directory,
-                    format!(
-                        "step-ca is not responding on port {}: {why}",
-                        request.ca_port
-                    ),
+                    format!("step-ca is not responding on port {}: {why}", request.ca_port),
                 )
                 .hint("Check `journalctl -u step-ca` on the CA host."));
             }
@@ -241,12 +205,8 @@ async fn post(
     let text = text(response).await.unwrap_or_default();
     let refused = |why: String| {
         let name = &request.common_name;
-        Failed::new(
-            Kind::CaRefused,
-            name,
-            format!("step-ca refused to sign for {name}: {why}"),
-        )
-        .output(&text)
+        Failed::new(Kind::CaRefused, name, format!("step-ca refused to sign for {name}: {why}"))
+            .output(&text)
     };
     if !status.is_success() {
         let failed = refused(reason(&text).unwrap_or_else(|| status.to_string()));

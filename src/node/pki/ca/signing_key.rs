@@ -36,11 +36,8 @@ pub(super) const INTERMEDIATE_PAIR: Pair = Pair {
 };
 
 /// Signs the intermediate. Its key may be kept offline.
-pub(super) const ROOT_PAIR: Pair = Pair {
-    certificate: ROOT,
-    key: "secrets/root_ca_key",
-    password: "secrets/root_password",
-};
+pub(super) const ROOT_PAIR: Pair =
+    Pair { certificate: ROOT, key: "secrets/root_ca_key", password: "secrets/root_password" };
 
 /// The length of an uncompressed P-256 point, as in step's certificates.
 const POINT_BYTES: usize = 65;
@@ -63,11 +60,7 @@ pub(super) fn signs(
     key: &[u8],
     password: &[u8],
 ) -> Result<(), String> {
-    let Pair {
-        certificate: certificate_file,
-        key: key_file,
-        password: password_file,
-    } = pair;
+    let Pair { certificate: certificate_file, key: key_file, password: password_file } = pair;
     let unusable = || format!("{certificate_file} is not a certificate");
     let der = x509::first_in_pem(certificate).ok_or_else(unusable)?;
     let (_, certificate) = X509Certificate::from_der(&der).map_err(|_| unusable())?;
@@ -96,9 +89,8 @@ pub(super) fn signs(
         .ok_or_else(|| format!("{password_file} does not decrypt {key_file}"))?;
     let mut text = [0; 32];
     rand::fill(&mut text).map_err(|_| "the random number generator failed")?;
-    let signature = pair
-        .sign(&SystemRandom::new(), &text)
-        .map_err(|_| format!("{key_file} cannot sign"))?;
+    let signature =
+        pair.sign(&SystemRandom::new(), &text).map_err(|_| format!("{key_file} cannot sign"))?;
     UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public)
         .verify(&text, signature.as_ref())
         .map_err(|_| format!("{key_file} does not match {certificate_file}"))

@@ -36,17 +36,10 @@ use crate::{
 /// because its hash alone could be brute-forced.
 const PARTS: [(Part, &[&str]); 5] = [
     (Part::Root, &[ROOT]),
-    (
-        Part::RootKey,
-        &["secrets/root_ca_key", "secrets/root_password"],
-    ),
+    (Part::RootKey, &["secrets/root_ca_key", "secrets/root_password"]),
     (
         Part::Intermediate,
-        &[
-            INTERMEDIATE,
-            "secrets/intermediate_ca_key",
-            "secrets/intermediate_password",
-        ],
+        &[INTERMEDIATE, "secrets/intermediate_ca_key", "secrets/intermediate_password"],
     ),
     (Part::ProvisionerKey, &[PROVISIONER_KEY]),
     (Part::Previous, &[PREVIOUS]),
@@ -66,9 +59,7 @@ pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
         Some(hasher.finish())
     };
     let parts = PARTS.iter();
-    parts
-        .filter_map(|(part, files)| Some((part.key().to_owned(), hash(files)?)))
-        .collect()
+    parts.filter_map(|(part, files)| Some((part.key().to_owned(), hash(files)?))).collect()
 }
 
 /// The relative paths and modes of all files of a CA.
@@ -94,9 +85,7 @@ pub(crate) fn pack(place: &Path) -> Result<Secret, Failed> {
             .map_err(|error| Failed::io("packing", &path, &error))?;
     }
     let packed = archive.into_inner();
-    packed
-        .map(Secret::new)
-        .map_err(|error| Failed::io("packing", place, &error))
+    packed.map(Secret::new).map_err(|error| Failed::io("packing", place, &error))
 }
 
 /// Encrypts a CA to the recipient that another helper offered.
@@ -107,9 +96,7 @@ pub(crate) fn seal(root: &Root, request: &SealCaRequest) -> Result<SealCaRespons
         Failed::new(Kind::CaUnavailable, &request.ca_directory, message)
     })?;
     let sealed = transit::seal(&pack(&place)?, &request.recipient)?;
-    Ok(SealCaResponse {
-        sealed: sealed.into(),
-    })
+    Ok(SealCaResponse { sealed: sealed.into() })
 }
 
 /// Installs a CA that was encrypted to this helper. It is rejected if it cannot sign, or if it
@@ -147,17 +134,10 @@ pub(crate) fn place(
                 preserve(&path, &kept.join(name))?;
             }
         }
-        atomic::write(
-            &path,
-            content.expose(),
-            permissions::ids(mode, service),
-            mode,
-        )?;
+        atomic::write(&path, content.expose(), permissions::ids(mode, service), mode)?;
         outcome = Outcome::Updated;
     }
-    Ok(PlaceCaResponse {
-        outcome: outcome.into(),
-    })
+    Ok(PlaceCaResponse { outcome: outcome.into() })
 }
 
 /// The directory for replaced files, beside those of deleted CAs.
@@ -171,10 +151,7 @@ fn kept(root: &Root, directory: &str) -> PathBuf {
 /// copy.
 fn preserve(path: &Path, kept: &Path) -> Result<(), Failed> {
     let directory = kept.parent().unwrap_or(kept);
-    let created = DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory);
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
     created
         .and_then(|()| fs::hard_link(path, kept))
         // The link and the two directories above it may all be new.
@@ -192,27 +169,17 @@ fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
     };
     let mut files = Files::new();
     let mut archive = tar::Archive::new(packed.expose());
-    let entries = archive
-        .entries()
-        .map_err(|error| broken(error.to_string()))?;
+    let entries = archive.entries().map_err(|error| broken(error.to_string()))?;
     for entry in entries {
         let mut entry = entry.map_err(|error| broken(error.to_string()))?;
         let path = entry.path().map_err(|error| broken(error.to_string()))?;
         let known = all().find(|(name, _)| Path::new(name) == path);
-        let (name, _) = known.ok_or_else(|| {
-            broken(format!(
-                "it contains the unexpected file {}",
-                path.display()
-            ))
-        })?;
+        let (name, _) = known
+            .ok_or_else(|| broken(format!("it contains the unexpected file {}", path.display())))?;
         let mut content = Vec::with_capacity(
-            usize::try_from(entry.size())
-                .unwrap_or(BUFFER_BYTES)
-                .min(BUFFER_BYTES),
+            usize::try_from(entry.size()).unwrap_or(BUFFER_BYTES).min(BUFFER_BYTES),
         );
-        entry
-            .read_to_end(&mut content)
-            .map_err(|error| broken(error.to_string()))?;
+        entry.read_to_end(&mut content).map_err(|error| broken(error.to_string()))?;
         files.insert(name, Secret::new(content));
     }
     Ok(files)
@@ -257,21 +224,16 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
 /// Fails rather than replace another CA's keys, which may be the only copy.
 fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
     let present = bounded::read(&place.join(ROOT)).ok();
-    let is_other = present.is_some_and(|present| {
-        files
-            .get(ROOT)
-            .is_none_or(|new| new.expose() != present.bytes)
-    });
+    let is_other = present
+        .is_some_and(|present| files.get(ROOT).is_none_or(|new| new.expose() != present.bytes));
     if !is_other {
         return Ok(());
     }
     let message = format!("{directory} contains the keys of a different CA");
-    Err(
-        Failed::new(Kind::Conflict, directory, message).hint(format!(
-            "If you no longer need them, move {directory} out of the way on this host, and apply \
-             again."
-        )),
-    )
+    Err(Failed::new(Kind::Conflict, directory, message).hint(format!(
+        "If you no longer need them, move {directory} out of the way on this host, and apply \
+         again."
+    )))
 }
 
 #[cfg(test)]
@@ -287,10 +249,7 @@ mod tests {
     /// A host with the user of step-ca.
     fn bare() -> TestHost {
         let host = TestHost::new();
-        let row = format!(
-            "step-ca:x:1:{}::/:/bin/false\n",
-            crate::files::record::root_ids().gid
-        );
+        let row = format!("step-ca:x:1:{}::/:/bin/false\n", crate::files::record::root_ids().gid);
         let table = host.read("/etc/passwd");
         host.write("/etc/passwd", &format!("{table}{row}"));
         let gid = crate::files::record::root_ids().gid;
@@ -311,18 +270,11 @@ mod tests {
     }
 
     fn copy_ca(from: &TestHost, to: &TestHost, root_fingerprint: &str) -> Result<Outcome, Failed> {
-        let request = SealCaRequest {
-            ca_directory: PLACE.to_owned(),
-            recipient: transit::offer(),
-        };
+        let request = SealCaRequest { ca_directory: PLACE.to_owned(), recipient: transit::offer() };
         let sealed = seal(from.root(), &request)?.sealed;
         let key = from.read(&format!("{PLACE}/secrets/intermediate_ca_key"));
         let key_material = key.lines().nth(4).expect("a line").as_bytes();
-        assert!(
-            !sealed
-                .windows(key_material.len())
-                .any(|part| part == key_material)
-        );
+        assert!(!sealed.windows(key_material.len()).any(|part| part == key_material));
         let request = PlaceCaRequest {
             owner: "etcd_step_ca/main".to_owned(),
             id: "1".to_owned(),
@@ -383,9 +335,7 @@ mod tests {
         from.write(&root_password, "wrong");
         let refused = copy_ca(&from, &bare(), "").expect_err("its root cannot sign");
         assert!(
-            refused
-                .to_string()
-                .contains("secrets/root_password does not decrypt"),
+            refused.to_string().contains("secrets/root_password does not decrypt"),
             "{refused}"
         );
     }

@@ -56,21 +56,13 @@ impl DryRun {
             (_, "") => now_ms,
             _ => self.fails_since_ms,
         };
-        Self {
-            error,
-            fails_since_ms,
-            tried_ms: now_ms,
-            ..self.clone()
-        }
+        Self { error, fails_since_ms, tried_ms: now_ms, ..self.clone() }
     }
 }
 
 /// Renews the certificate and discards the result.
 async fn attempt(root: &Root, request: &Request) -> Result<(), String> {
-    let request = Request {
-        force: true,
-        ..request.clone()
-    };
+    let request = Request { force: true, ..request.clone() };
     let root = root.clone();
     let prepared = on_a_thread(move || prepare(&root, &request, "trial"));
     match prepared.await.map_err(|failed| failed.to_string())? {
@@ -143,33 +135,21 @@ mod tests {
     #[test]
     fn a_dry_run_repeats_daily_and_while_it_fails() {
         const HOUR_MS: i64 = 3_600_000;
-        let current = CertificateFact {
-            not_after_ms: 17_520 * HOUR_MS,
-            ..CertificateFact::default()
-        };
+        let current =
+            CertificateFact { not_after_ms: 17_520 * HOUR_MS, ..CertificateFact::default() };
         let good = DryRun::default().after(Ok(()), HOUR_MS);
-        assert!(
-            DryRun::default().is_due(&current, 30 * HOUR_MS),
-            "never tried"
-        );
+        assert!(DryRun::default().is_due(&current, 30 * HOUR_MS), "never tried");
         assert!(!good.is_due(&current, 24 * HOUR_MS));
         assert!(good.is_due(&current, 25 * HOUR_MS));
         // The clock was set back.
         assert!(good.is_due(&current, 0));
-        let short = CertificateFact {
-            not_after_ms: 10 * HOUR_MS,
-            ..current.clone()
-        };
+        let short = CertificateFact { not_after_ms: 10 * HOUR_MS, ..current.clone() };
         assert!(good.is_due(&short, 2 * HOUR_MS));
         let closed = || Err("connection refused".to_owned());
         let failed = good.after(closed(), 2 * HOUR_MS);
         assert!(failed.is_due(&current, 2 * HOUR_MS));
         let again = failed.after(closed(), 9 * HOUR_MS);
-        assert_eq!(
-            again.fails_since_ms,
-            2 * HOUR_MS,
-            "the time of the first failure"
-        );
+        assert_eq!(again.fails_since_ms, 2 * HOUR_MS, "the time of the first failure");
         assert_eq!(again.after(Ok(()), 10 * HOUR_MS).fails_since_ms, 0);
     }
 }

@@ -132,10 +132,7 @@ pub async fn run(
         }
         Ok(Renewal::Renewed(renewed)) => {
             let until = rfc3339(renewed.not_after_ms);
-            (
-                "updated".to_owned(),
-                Ok(format!("renewed {certificate}, valid until {until}\n")),
-            )
+            ("updated".to_owned(), Ok(format!("renewed {certificate}, valid until {until}\n")))
         }
         Err(failed) => {
             let sentence = format!("{failed}. {}", failed.0.hint);
@@ -170,19 +167,9 @@ struct Due {
 }
 
 fn prepare(root: &Root, request: &Request, operator: &str) -> Result<Prepared, Failed> {
-    let Request {
-        path,
-        key_path,
-        issuer_path,
-        force,
-    } = request;
+    let Request { path, key_path, issuer_path, force } = request;
     let (place, key_place) = (root.checked_path(path)?, root.checked_path(key_path)?);
-    let lock = lock::take(
-        root,
-        &certificate::lock_name(path),
-        operator,
-        lock::CERTIFICATE_WAIT,
-    )?;
+    let lock = lock::take(root, &certificate::lock_name(path), operator, lock::CERTIFICATE_WAIT)?;
     let present = x509::fact(root, path, key_path);
     if !present.present || !present.error.is_empty() || !present.key_matches {
         let why = match present.error.as_str() {
@@ -212,11 +199,8 @@ fn prepare(root: &Root, request: &Request, operator: &str) -> Result<Prepared, F
     };
     let (chain, key) = (read(&place)?, read(&key_place)?);
     // Both were parsed as PEM above.
-    let text = |secret: &'_ Secret| {
-        std::str::from_utf8(secret.expose())
-            .unwrap_or_default()
-            .to_owned()
-    };
+    let text =
+        |secret: &'_ Secret| std::str::from_utf8(secret.expose()).unwrap_or_default().to_owned();
     let name = known_name(root, &issuer);
     let identity = (text(&chain), text(&key));
     let identity = Some((identity.0.as_str(), identity.1.as_str()));
@@ -279,10 +263,8 @@ pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
 /// Checks that at least one URL of a CA is healthy, and presents `name` if one is given.
 async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
     let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
-    let mut probes: FuturesUnordered<_> = urls(root, issuer)
-        .into_iter()
-        .map(|url| check_health(&client, url))
-        .collect();
+    let mut probes: FuturesUnordered<_> =
+        urls(root, issuer).into_iter().map(|url| check_health(&client, url)).collect();
     let mut errors = Vec::new();
     while let Some(answer) = probes.next().await {
         match answer {
@@ -316,12 +298,9 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
 
 /// The CA's reserved name, if it has ever presented it.
 fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
-    let named: Option<ObservedName> = record::read(&named_path(root, &issuer.name), FORMAT)
-        .ok()
-        .flatten();
-    named
-        .filter(|named| named.root == issuer.fingerprint)
-        .map(|_| reserved_ca_name(&issuer.name))
+    let named: Option<ObservedName> =
+        record::read(&named_path(root, &issuer.name), FORMAT).ok().flatten();
+    named.filter(|named| named.root == issuer.fingerprint).map(|_| reserved_ca_name(&issuer.name))
 }
 
 /// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
@@ -402,12 +381,7 @@ async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
     let chain_pem = signed.chain_pem();
     // An old certificate is better than one that does not match its key.
     certificate::check_chain(&chain_pem, &due.key_place)?;
-    check_renewed(
-        &due.before,
-        &due.issuer.root_pem,
-        &chain_pem,
-        clock::now_ms(),
-    )?;
+    check_renewed(&due.before, &due.issuer.root_pem, &chain_pem, clock::now_ms())?;
     Ok(chain_pem)
 }
 
@@ -427,19 +401,14 @@ fn check_renewed(
     certificate::check_period(&after, now_ms)?;
     let names = |fact: &CertificateFact| {
         let all = fact.dns_names.iter().chain(&fact.ip_addresses);
-        all.chain([&fact.common_name])
-            .cloned()
-            .collect::<BTreeSet<_>>()
+        all.chain([&fact.common_name]).cloned().collect::<BTreeSet<_>>()
     };
     let (before, after) = (names(before), names(&after));
     if before == after {
         return Ok(());
     }
     let after: Vec<String> = after.into_iter().collect();
-    Err(format!(
-        "it returned a certificate for different names: {}",
-        after.join(", ")
-    ))
+    Err(format!("it returned a certificate for different names: {}", after.join(", ")))
 }
 
 /// Replaces the certificate, keeping its ownership and mode.
@@ -449,12 +418,7 @@ fn replace_certificate(path: &str, due: &Due, text: &str) -> Result<(), Failed> 
     if !found.is_file() {
         return Err(Failed::unmanaged(path));
     }
-    atomic::write(
-        &due.place,
-        text.as_bytes(),
-        Ids::of(&found),
-        found.mode() & 0o7777,
-    )
+    atomic::write(&due.place, text.as_bytes(), Ids::of(&found), found.mode() & 0o7777)
 }
 
 fn last_url_path(root: &Root, ca: &str) -> PathBuf {
@@ -467,26 +431,17 @@ fn named_path(root: &Root, ca: &str) -> PathBuf {
 
 fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {
     let plain = |character: char| {
-        if character.is_ascii_alphanumeric() || "-_".contains(character) {
-            character
-        } else {
-            '_'
-        }
+        if character.is_ascii_alphanumeric() || "-_".contains(character) { character } else { '_' }
     };
     let name: String = ca.chars().map(plain).collect();
-    root.at(ledger::HOME)
-        .join("renew")
-        .join(format!("{name}.{kind}"))
+    root.at(ledger::HOME).join("renew").join(format!("{name}.{kind}"))
 }
 
 /// Records the URL that worked. This only saves time, so errors are ignored.
 fn remember(root: &Root, ca: &str, url: &str) {
     if root.at(ledger::HOME).is_dir() {
-        let last_url = LastUrl {
-            format: FORMAT,
-            written_by: record::VERSION.to_owned(),
-            url: url.to_owned(),
-        };
+        let last_url =
+            LastUrl { format: FORMAT, written_by: record::VERSION.to_owned(), url: url.to_owned() };
         let _ = record::write(&last_url_path(root, ca), &last_url);
     }
 }
@@ -542,10 +497,7 @@ mod tests {
         assert!(is_due(&present, 3_000));
         assert!(is_due(&present, 9_000));
         // The intermediate expires first.
-        let signed_late = CertificateFact {
-            chain_not_after_ms: 2_500,
-            ..present
-        };
+        let signed_late = CertificateFact { chain_not_after_ms: 2_500, ..present };
         assert!(is_due(&signed_late, 2_000));
     }
 }

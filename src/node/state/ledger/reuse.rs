@@ -1,7 +1,7 @@
 //! Reuses the parsed ledger while its files have the same content.
 //!
-//! The ledger grows with the number of resources on a host, and a refresh needs it once for each of them. Both files are
-//! read on every call, so the result is never stale.
+//! The ledger grows with the number of resources on a host, and a refresh needs it once for each of
+//! them. Both files are read on every call, so the result is never stale.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

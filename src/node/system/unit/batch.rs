@@ -22,10 +22,7 @@ fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl<T: Clone> Batch<T> {
     pub(super) const fn new() -> Self {
-        Self {
-            running: Mutex::new(()),
-            next: Mutex::new(None),
-        }
+        Self { running: Mutex::new(()), next: Mutex::new(None) }
     }
 
     /// Returns the result of `work` for these units and possibly others. All callers must pass the
@@ -74,11 +71,7 @@ mod tests {
 
     fn listed(units: &[String]) -> Result<String, Failed> {
         let all = units.join(" ");
-        if all.contains("bad") {
-            Err(Failed::invalid("bad", "refused"))
-        } else {
-            Ok(all)
-        }
+        if all.contains("bad") { Err(Failed::invalid("bad", "refused")) } else { Ok(all) }
     }
 
     #[test]

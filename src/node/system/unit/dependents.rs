@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use super::facts::properties;
 use crate::failure::Failed;
 
-/// Reverse dependencies along which systemd propagates a stop, each with the directive that creates it (systemd.unit(5)).
+/// Reverse dependencies along which systemd propagates a stop, each with the directive that creates
+/// it (systemd.unit(5)).
 const RELATIONS: [(&str, &str); 4] = [
     ("ConsistsOf", "PartOf"),
     ("RequisiteOf", "Requisite"),
@@ -38,7 +39,8 @@ mod tests {
 
     #[test]
     fn names_the_directive_of_each_dependent() {
-        let text = "RequiredBy=a.service multi-user.target\nRequisiteOf=b.service\nBoundBy=c.service\nConsistsOf=d.service\n";
+        let text = "RequiredBy=a.service multi-user.target\nRequisiteOf=b.service\n\
+                    BoundBy=c.service\nConsistsOf=d.service\n";
         let found = parse(text);
         let directives =
             ["a", "b", "c", "d"].map(|name| found[&format!("{name}.service")].as_str());

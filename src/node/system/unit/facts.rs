@@ -18,9 +18,9 @@ use crate::{
 };
 
 /// All of these exist in systemd 239, which can print timestamps only as text.
-const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,MainPID,\
-ActiveEnterTimestamp,NeedDaemonReload,DropInPaths,NRestarts,\
-NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
+const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,\
+                          MainPID,ActiveEnterTimestamp,NeedDaemonReload,DropInPaths,NRestarts,\
+                          NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
 
 /// The facts of each unit, in the requested order.
 pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
@@ -60,25 +60,16 @@ fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
     if blocks.len() != names.len() {
         return Err(Failed::internal(
             "systemctl",
-            format!(
-                "systemctl show returned {} of {} units",
-                blocks.len(),
-                names.len()
-            ),
+            format!("systemctl show returned {} of {} units", blocks.len(), names.len()),
         ));
     }
-    Ok(names
-        .into_iter()
-        .zip(blocks.into_iter().map(str::to_owned))
-        .collect())
+    Ok(names.into_iter().zip(blocks.into_iter().map(str::to_owned)).collect())
 }
 
 /// Parses one block of `systemctl show`.
 pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
-    let values: BTreeMap<&str, &str> = block
-        .lines()
-        .filter_map(|line| line.split_once('='))
-        .collect();
+    let values: BTreeMap<&str, &str> =
+        block.lines().filter_map(|line| line.split_once('=')).collect();
     let get = |key: &str| values.get(key).copied().unwrap_or_default();
     let text = |key: &str| get(key).to_owned();
     let is_active = matches!(get("ActiveState"), "active" | "reloading");
@@ -111,10 +102,7 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
         needs_reload: get("NeedDaemonReload") == "yes",
         executable: String::new(),
         executable_sha256: String::new(),
-        drop_ins: get("DropInPaths")
-            .split_whitespace()
-            .map(str::to_owned)
-            .collect(),
+        drop_ins: get("DropInPaths").split_whitespace().map(str::to_owned).collect(),
         restarts: get("NRestarts").parse().unwrap_or(0),
         next_elapse_ms,
         exec_start: block.lines().filter_map(command).collect(),
@@ -147,17 +135,12 @@ fn executable(pid: u32) -> (String, String) {
         return Default::default();
     }
     let link = format!("/proc/{pid}/exe");
-    let path = fs::read_link(&link)
-        .map(|path| path.display().to_string())
-        .unwrap_or_default();
+    let path = fs::read_link(&link).map(|path| path.display().to_string()).unwrap_or_default();
     if is_manager(&path) {
         return Default::default();
     }
     // Read through /proc, because the file at the path may have been replaced.
-    (
-        path,
-        hash_if_root_owned(Path::new(&link)).unwrap_or_default(),
-    )
+    (path, hash_if_root_owned(Path::new(&link)).unwrap_or_default())
 }
 
 /// Hashes a binary only if root owns it. A compromised service could run one that takes days to
@@ -184,10 +167,11 @@ mod tests {
 
     #[test]
     fn parses_a_service_as_systemd_247_prints_it() {
-        let block = "Id=etcd-k8s-1.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
-            UnitFileState=enabled\nResult=success\nMainPID=4711\nNRestarts=2\n\
-            ActiveEnterTimestamp=Sat 2026-11-21 03:59:59 UTC\nNeedDaemonReload=yes\n\
-            DropInPaths=/etc/systemd/system/etcd-k8s-1.service.d/a.conf /run/b.conf";
+        let block = "Id=etcd-k8s-1.service\nLoadState=loaded\nActiveState=active\n\
+                     SubState=running\nUnitFileState=enabled\nResult=success\nMainPID=4711\n\
+                     NRestarts=2\nActiveEnterTimestamp=Sat 2026-11-21 03:59:59 UTC\n\
+                     NeedDaemonReload=yes\n\
+                     DropInPaths=/etc/systemd/system/etcd-k8s-1.service.d/a.conf /run/b.conf";
         let fact = parse("etcd-k8s-1.service", block, 0, 0);
         assert_eq!(fact.main_pid, 4711);
         assert_eq!(fact.restarts, 2);
@@ -207,11 +191,7 @@ mod tests {
         ] {
             assert!(is_manager(path), "{path}");
         }
-        for path in [
-            "/opt/etcd/3.5.35/etcd",
-            "/opt/etcd/3.5.35/etcd (deleted)",
-            "",
-        ] {
+        for path in ["/opt/etcd/3.5.35/etcd", "/opt/etcd/3.5.35/etcd (deleted)", ""] {
             assert!(!is_manager(path), "{path}");
         }
     }
@@ -239,17 +219,14 @@ mod tests {
 
     #[test]
     fn reports_each_command_line_and_the_user() {
-        let block = "User=etcd\n\
-            ExecStart={ path=/opt/bin/etcd ; argv[]=/opt/bin/etcd --config-file=/etc/etcd/a.yaml ; \
-            ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n\
-            ExecStart={ path=/bin/sleep ; argv[]=/bin/sleep 1000 ; ignore_errors=no }";
+        let block = "User=etcd\nExecStart={ path=/opt/bin/etcd ; argv[]=/opt/bin/etcd \
+                     --config-file=/etc/etcd/a.yaml ; ignore_errors=no ; start_time=[n/a] ; \
+                     stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\nExecStart={ \
+                     path=/bin/sleep ; argv[]=/bin/sleep 1000 ; ignore_errors=no }";
         let fact = parse("a.service", block, 0, 0);
         assert_eq!(
             fact.exec_start,
-            [
-                "/opt/bin/etcd --config-file=/etc/etcd/a.yaml",
-                "/bin/sleep 1000"
-            ]
+            ["/opt/bin/etcd --config-file=/etc/etcd/a.yaml", "/bin/sleep 1000"]
         );
         assert_eq!(fact.user, "etcd");
         let timer = parse("a.timer", "ActiveState=active", 0, 0);
@@ -258,12 +235,9 @@ mod tests {
 
     #[test]
     fn reports_the_next_run_of_a_timer() {
-        let calendar = "ActiveState=active\nNextElapseUSecRealtime=Sat 2026-11-21 03:59:59 UTC\n\
-            NextElapseUSecMonotonic=infinity";
-        assert_eq!(
-            parse("a.timer", calendar, 0, 0).next_elapse_ms,
-            1_795_233_599_000
-        );
+        let calendar = "ActiveState=active\nNextElapseUSecRealtime=Sat 2026-11-21 03:59:59 \
+                        UTC\nNextElapseUSecMonotonic=infinity";
+        assert_eq!(parse("a.timer", calendar, 0, 0).next_elapse_ms, 1_795_233_599_000);
         let monotonic =
             "ActiveState=active\nNextElapseUSecRealtime=\nNextElapseUSecMonotonic=1min 40s";
         // 60 of the 100 seconds since boot have passed.

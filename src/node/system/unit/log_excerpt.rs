@@ -8,8 +8,8 @@ const MAX_LINES: usize = 15;
 /// The number of errors shown from a structured log.
 const MAX_ERRORS: usize = 4;
 
-/// The messages of `journalctl --output=short-unix` from a time on. With `--since`, `--lines` would select the first lines
-/// instead of the last in some versions of systemd.
+/// The messages of `journalctl --output=short-unix` from a time on. With `--since`, `--lines` would
+/// select the first lines instead of the last in some versions of systemd.
 pub(super) fn messages_since(log: &str, since_ms: i64) -> String {
     let messages = log.lines().filter_map(|line| {
         let (time, rest) = line.split_once(' ')?;
@@ -32,25 +32,12 @@ pub(super) fn relevant_lines(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     // Use the latest start that logged a reason. systemd logs "Starting" for each.
     for start in lines.rsplit(|line| line.starts_with("Starting ")) {
-        let of = |levels: &[&str]| {
-            start
-                .iter()
-                .filter_map(|line| message(line, levels))
-                .collect()
-        };
+        let of = |levels: &[&str]| start.iter().filter_map(|line| message(line, levels)).collect();
         // bbolt panics bypass the logger. The stack trace is not useful.
         let is_crash =
             |line: &&&str| line.starts_with("panic: ") || line.starts_with("fatal error: ");
-        let crashes = start
-            .iter()
-            .filter(is_crash)
-            .map(|line| (*line).to_owned())
-            .collect();
-        for found in [
-            of(&["error", "dpanic", "panic", "fatal"]),
-            crashes,
-            of(&["warn"]),
-        ] {
+        let crashes = start.iter().filter(is_crash).map(|line| (*line).to_owned()).collect();
+        for found in [of(&["error", "dpanic", "panic", "fatal"]), crashes, of(&["warn"])] {
             let found = distinct(found, MAX_ERRORS);
             if !found.is_empty() {
                 return found;
@@ -62,26 +49,22 @@ pub(super) fn relevant_lines(log: &str) -> String {
     distinct(plain.map(str::to_owned).collect(), MAX_LINES)
 }
 
-/// Whether a member exits because its log lacks entries that it has acknowledged (`commitTo` in raft's `log.go`), or because its ID has
-/// been removed (`errMemberRemoved`). The latest start may not have got that far, so the one before it counts too.
+/// Whether a member exits because its log lacks entries that it has acknowledged (`commitTo` in
+/// raft's `log.go`), or because its ID has been removed (`errMemberRemoved`). The latest start may
+/// not have got that far, so the one before it counts too.
 pub(super) fn shows_stale_data(log: &str) -> bool {
     let causes = [
         "Was the raft log corrupted, truncated, or lost?",
         "the member has been permanently removed",
     ];
-    log.rsplit("\nStarting ")
-        .take(2)
-        .any(|start| causes.iter().any(|cause| start.contains(cause)))
+    log.rsplit("\nStarting ").take(2).any(|start| causes.iter().any(|cause| start.contains(cause)))
 }
 
 /// What systemd logged when it could not set up a process: the failed operation, then the step.
 pub(super) fn setup_failure(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
-    let step = lines
-        .iter()
-        .rposition(|line| line.contains("Failed at step "));
-    step.map(|step| lines[step.saturating_sub(1)..=step].join("\n"))
-        .unwrap_or_default()
+    let step = lines.iter().rposition(|line| line.contains("Failed at step "));
+    step.map(|step| lines[step.saturating_sub(1)..=step].join("\n")).unwrap_or_default()
 }
 
 /// The last distinct lines, at most `limit`.
@@ -125,10 +108,7 @@ etcd-k8s-3.service: Main process exited, code=exited, status=2/INVALIDARGUMENT
 
     #[test]
     fn shows_the_errors_of_a_structured_log() {
-        assert_eq!(
-            relevant_lines(PANIC),
-            "failed to read WAL: walpb: crc mismatch"
-        );
+        assert_eq!(relevant_lines(PANIC), "failed to read WAL: walpb: crc mismatch");
         assert_eq!(relevant_lines(&PANIC.repeat(3)).lines().count(), 1);
     }
 
@@ -139,10 +119,7 @@ etcd-k8s-3.service: Main process exited, code=exited, status=2/INVALIDARGUMENT
 {"level":"warn","msg":"failed to verify flags","error":"expected IP in URL for binding"}
 etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
 "#;
-        let log = format!(
-            "{PANIC}{}Starting etcd member etcd-k8s-3...\n",
-            flags.repeat(9)
-        );
+        let log = format!("{PANIC}{}Starting etcd member etcd-k8s-3...\n", flags.repeat(9));
         let why = "failed to verify flags: expected IP in URL for binding";
         assert_eq!(relevant_lines(&log), why);
     }
@@ -169,7 +146,8 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
 
     #[test]
     fn only_the_last_two_starts_show_stale_data() {
-        let crash = "panic: tocommit(9) is out of range [lastIndex(7)]. Was the raft log corrupted, truncated, or lost?";
+        let crash = "panic: tocommit(9) is out of range [lastIndex(7)]. Was the raft log \
+                     corrupted, truncated, or lost?";
         let after =
             |starts| shows_stale_data(&(crash.to_owned() + &"\nStarting etcd...".repeat(starts)));
         assert_eq!([0, 1, 2].map(after), [true, true, false]);
@@ -177,13 +155,11 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
 
     #[test]
     fn earlier_operations_are_left_out() {
-        let journal = "-- Boot 1 --\n10.000000 etcd[7]: panic: old\n20.500000 systemd[1]: Starting a\n21.000000 etcd[8]: bind: in use";
+        let journal = "-- Boot 1 --\n10.000000 etcd[7]: panic: old\n20.500000 systemd[1]: \
+                       Starting a\n21.000000 etcd[8]: bind: in use";
         let current = "Starting a\nbind: in use";
         assert_eq!(messages_since(journal, 20_500), current);
         let all = messages_since(journal, 0);
-        assert_eq!(
-            [current_attempts(&all, 0), current_attempts(&all, 1)],
-            [current, &all]
-        );
+        assert_eq!([current_attempts(&all, 0), current_attempts(&all, 1)], [current, &all]);
     }
 }

@@ -52,13 +52,11 @@ pub(crate) fn control(
         }
         verb => apply_verb(&request.unit, verb, request.no_block, limit)?,
     };
-    Ok(ControlUnitResponse {
-        outcome: outcome.into(),
-    })
+    Ok(ControlUnitResponse { outcome: outcome.into() })
 }
 
-/// Stops or restarts a unit. The time that a service takes to stop does not count towards `limit`. A restart stays one job
-/// of systemd, so that an interrupted apply leaves no service stopped.
+/// Stops or restarts a unit. The time that a service takes to stop does not count towards `limit`.
+/// A restart stays one job of systemd, so that an interrupted apply leaves no service stopped.
 pub(crate) fn interrupt(
     unit: &str,
     verb: Verb,
@@ -76,11 +74,7 @@ pub(crate) fn interrupt(
         end_member(pid);
     }
     stop::wait(unit, pid)?;
-    let last = if verb == Verb::Restart {
-        Verb::Start
-    } else {
-        verb
-    };
+    let last = if verb == Verb::Restart { Verb::Start } else { verb };
     apply_verb_since(unit, one(unit)?, last, false, limit, since_ms).map(|_| Outcome::Updated)
 }
 
@@ -91,12 +85,10 @@ pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<()
     }
     let names = |path: &str| path.rsplit('/').next() == Some(unit);
     let holds = |kind: ItemKind, path: &str| kind == ItemKind::Unit && names(path);
-    let other = ledger.owners.iter().find(|(_, entry)| {
-        entry
-            .items
-            .iter()
-            .any(|(path, item)| holds(item.kind, path))
-    });
+    let other = ledger
+        .owners
+        .iter()
+        .find(|(_, entry)| entry.items.iter().any(|(path, item)| holds(item.kind, path)));
     match other {
         Some((other, _)) => Err(Failed::conflict(unit, other)),
         None if ledger
@@ -118,19 +110,13 @@ pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<()
 fn check_name(unit: &str) -> Result<(), Failed> {
     let plain =
         |character: char| character.is_ascii_alphanumeric() || ":-_.\\@".contains(character);
-    let suffixes = [
-        ".service", ".timer", ".socket", ".path", ".target", ".mount", ".slice",
-    ];
-    let has_suffix = suffixes
-        .iter()
-        .any(|suffix| unit.len() > suffix.len() && unit.ends_with(suffix));
+    let suffixes = [".service", ".timer", ".socket", ".path", ".target", ".mount", ".slice"];
+    let has_suffix =
+        suffixes.iter().any(|suffix| unit.len() > suffix.len() && unit.ends_with(suffix));
     if has_suffix && !unit.starts_with('-') && unit.len() < 256 && unit.chars().all(plain) {
         Ok(())
     } else {
-        Err(Failed::invalid(
-            unit,
-            format!("{unit:?} is not a valid unit name"),
-        ))
+        Err(Failed::invalid(unit, format!("{unit:?} is not a valid unit name")))
     }
 }
 
@@ -142,14 +128,12 @@ fn one(unit: &str) -> Result<UnitFact, Failed> {
 
 /// Whether a unit is running, starting or stopping.
 pub(crate) fn is_up(fact: &UnitFact) -> bool {
-    matches!(
-        fact.active_state.as_str(),
-        "active" | "activating" | "reloading" | "deactivating"
-    ) || fact.main_pid != 0
+    matches!(fact.active_state.as_str(), "active" | "activating" | "reloading" | "deactivating")
+        || fact.main_pid != 0
 }
 
-/// Whether a unit is a timer that will not fire, even if it is active. While its service runs, a timer has no next run either,
-/// but its state is "running".
+/// Whether a unit is a timer that will not fire, even if it is active. While its service runs, a
+/// timer has no next run either, but its state is "running".
 fn is_broken_timer(fact: &UnitFact) -> bool {
     has_extension(&fact.name, "timer")
         && (fact.sub_state == "elapsed" || fact.load_state != "loaded")
@@ -158,10 +142,7 @@ fn is_broken_timer(fact: &UnitFact) -> bool {
 /// Whether a verb would change anything.
 fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
     let is_active = before.active_state == "active";
-    let starts = matches!(
-        before.active_state.as_str(),
-        "active" | "activating" | "reloading"
-    );
+    let starts = matches!(before.active_state.as_str(), "active" | "activating" | "reloading");
     // Other states, such as "static", belong to units that cannot be enabled.
     let is_enabled = before.unit_file_state == "enabled";
     match verb {
@@ -239,7 +220,7 @@ fn apply_verb_since(
                 .output(&log_excerpt::setup_failure(&journal(unit, since_ms)))
                 .hint(format!(
                     "Correct the setting that `systemctl cat {unit}` shows on the host, and apply \
-                 again. The service's binary never ran, so its data is not the cause."
+                     again. The service's binary never ran, so its data is not the cause."
                 ));
         }
         let kind = match failed.0.kind() {
@@ -256,13 +237,13 @@ fn apply_verb_since(
         let log = journal(unit, since_ms);
         output.push(log_excerpt::relevant_lines(&log));
         let hint = if log_excerpt::shows_stale_data(&log) {
-            "The member's data is older than the cluster expects. Apply again to replace the member.".to_owned()
+            "The member's data is older than the cluster expects. Apply again to replace the \
+             member."
+                .to_owned()
         } else {
             format!("Check `journalctl -u {unit}` on the host.")
         };
-        Failed::new(kind, unit, message)
-            .hint(hint)
-            .output(&output.join("\n"))
+        Failed::new(kind, unit, message).hint(hint).output(&output.join("\n"))
     })?;
     if verb == Verb::Disable {
         sync_links()?;
@@ -273,7 +254,8 @@ fn apply_verb_since(
     Ok(Outcome::Updated)
 }
 
-/// Makes the links durable with which systemctl enables, disables and masks units. It does not sync them itself.
+/// Makes the links durable with which systemctl enables, disables and masks units. It does not sync
+/// them itself.
 pub(crate) fn sync_links() -> Result<(), Failed> {
     let units = Path::new("/etc/systemd/system");
     let entries = fs::read_dir(units).into_iter().flatten().flatten();
@@ -298,10 +280,7 @@ fn check_scheduled(timer: &UnitFact) -> Result<(), Failed> {
         return Ok(());
     }
     let name = &timer.name;
-    let message = format!(
-        "timer {name} has no next run{}",
-        start_failure::drop_ins(timer)
-    );
+    let message = format!("timer {name} has no next run{}", start_failure::drop_ins(timer));
     Err(Failed::new(Kind::UnitFailed, name, message).hint(format!(
         "Correct the schedule that `systemctl cat {name}` shows on the host, and apply again."
     )))
@@ -326,14 +305,8 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
 
 /// The end of a unit's journal; empty if there is no journal.
 fn journal(unit: &str, since_ms: i64) -> String {
-    let arguments = [
-        "--unit",
-        unit,
-        "--no-pager",
-        "--lines=200",
-        "--output=short-unix",
-        "--no-hostname",
-    ];
+    let arguments =
+        ["--unit", unit, "--no-pager", "--lines=200", "--output=short-unix", "--no-hostname"];
     log_excerpt::messages_since(
         &command::run("journalctl", &arguments).unwrap_or_default(),
         since_ms,
@@ -343,20 +316,14 @@ fn journal(unit: &str, since_ms: i64) -> String {
 /// Runs `systemctl daemon-reload`.
 pub(crate) fn reload() -> Result<(), Failed> {
     static RELOAD: Batch<String> = Batch::new();
-    RELOAD
-        .run(&[], |_| command::run("systemctl", &["daemon-reload"]))
-        .map(drop)
+    RELOAD.run(&[], |_| command::run("systemctl", &["daemon-reload"])).map(drop)
 }
 
 /// Concurrent callers share one command, and its reload of systemd.
 fn enable(unit: &str) -> Result<(), Failed> {
     static ENABLE: Batch<()> = Batch::new();
     ENABLE.run(&[unit.to_owned()], |all| {
-        for_all(
-            &["--no-ask-password", "enable", "--quiet"],
-            all,
-            DEFAULT_TIMEOUT,
-        )?;
+        for_all(&["--no-ask-password", "enable", "--quiet"], all, DEFAULT_TIMEOUT)?;
         sync_links()
     })
 }
@@ -407,11 +374,7 @@ mod tests {
             (Verb::Restart, false, "active", "enabled", true),
         ] {
             let fact = fact(active_state, unit_file_state);
-            assert_eq!(
-                is_needed(verb, no_block, &fact),
-                needed,
-                "{verb:?} {fact:?}"
-            );
+            assert_eq!(is_needed(verb, no_block, &fact), needed, "{verb:?} {fact:?}");
         }
     }
 
@@ -427,11 +390,7 @@ mod tests {
             (Verb::Enable, "failed", false),
         ] {
             let fact = fact(active_state, "enabled");
-            assert_eq!(
-                needs_reset_failed(verb, &fact),
-                needs_reset,
-                "{verb:?} {active_state}"
-            );
+            assert_eq!(needs_reset_failed(verb, &fact), needs_reset, "{verb:?} {active_state}");
         }
     }
 
@@ -456,21 +415,14 @@ mod tests {
 
     #[test]
     fn a_running_unit_without_a_file_is_up() {
-        let fact = UnitFact {
-            load_state: "not-found".to_owned(),
-            main_pid: 7,
-            ..fact("inactive", "")
-        };
+        let fact =
+            UnitFact { load_state: "not-found".to_owned(), main_pid: 7, ..fact("inactive", "") };
         assert!(is_needed(Verb::Stop, false, &fact));
     }
 
     #[test]
     fn accepts_only_valid_unit_names() {
-        for unit in [
-            "etcd-k8s-1.service",
-            "step-renew-k8s-peer.timer",
-            "a@b.service",
-        ] {
+        for unit in ["etcd-k8s-1.service", "step-renew-k8s-peer.timer", "a@b.service"] {
             check_name(unit).expect(unit);
         }
         for unit in [

@@ -51,11 +51,7 @@ fn a_time_span_is_the_sum_of_its_parts_unless_that_overflows() {
     let generate = |random: &mut Generator| {
         let any = random.number();
         let seconds = random.pick(&[any, i64::MAX.unsigned_abs() / 1_000_000]);
-        (
-            random.pick(&[0_u64, 1, 59]),
-            seconds,
-            random.between(0..=999_999),
-        )
+        (random.pick(&[0_u64, 1, 59]), seconds, random.between(0..=999_999))
     };
     check(1000, generate, |(minutes, seconds, us)| {
         let sum = (i128::from(minutes) * 60 + i128::from(seconds)) * 1_000_000 + i128::from(us);
@@ -69,8 +65,8 @@ fn damaged_properties_give_times_in_whole_seconds() {
     let samples = [
         "ActiveState=active\nNextElapseUSecMonotonic=5us\n",
         "ActiveState=active\nNextElapseUSecMonotonic=1d 2h 3min 4.5s\n",
-        "ActiveState=active\nMainPID=4711\nActiveEnterTimestamp=Sat 2026-11-21 03:59:59.5 UTC\n\
-         ExecStart={ path=/bin/etcd ; argv[]=/bin/etcd --name a ; ignore_errors=no }\n",
+        "ActiveState=active\nMainPID=4711\nActiveEnterTimestamp=Sat 2026-11-21 03:59:59.5 \
+         UTC\nExecStart={ path=/bin/etcd ; argv[]=/bin/etcd --name a ; ignore_errors=no }\n",
     ];
     check_mutations(3000, &samples, |block| {
         let fact = facts::parse("a.service", block, 1_795_233_599_123, 60_000_000);

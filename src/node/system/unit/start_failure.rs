@@ -14,11 +14,7 @@ pub(super) fn setup_error(unit: &str) -> Option<String> {
     let text = properties(unit, "ExecMainStatus,ExecStartPre").ok()?;
     let status = setup_status(&text)?;
     let fact = facts(&[unit.to_owned()]).ok()?.pop()?;
-    let allowlist = if status == "203/EXEC" {
-        command::allowlist()
-    } else {
-        ""
-    };
+    let allowlist = if status == "203/EXEC" { command::allowlist() } else { "" };
     Some(format!(
         "systemd could not set up the process of {unit} (status {status}){}{allowlist}",
         drop_ins(&fact)

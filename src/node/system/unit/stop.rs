@@ -1,4 +1,5 @@
-//! Waits for a service to stop, and limits the time in which a stopping member drains its connections (ADR 38).
+//! Waits for a service to stop, and limits the time in which a stopping member drains its
+//! connections (ADR 38).
 
 use std::{
     path::Path,
@@ -38,7 +39,8 @@ fn send(pid: u32, signal: Signal) {
 pub(crate) fn end_member(pid: u32) {
     send(pid, Signal::TERM);
     if !exits_within(pid, DRAIN) {
-        // etcd does not handle SIGHUP, so it exits at once. Unlike SIGKILL, systemd counts that as a clean exit.
+        // etcd does not handle SIGHUP, so it exits at once. Unlike SIGKILL, systemd counts that as
+        // a clean exit.
         send(pid, Signal::HUP);
     }
 }
@@ -48,15 +50,12 @@ pub(super) fn wait(unit: &str, pid: u32) -> Result<(), Failed> {
     let deadline = Instant::now() + TIMEOUT;
     let has_exited = exits_within(pid, TIMEOUT);
     while !has_exited
-        || facts(&[unit.to_owned()])?
-            .iter()
-            .any(|fact| fact.active_state == "deactivating")
+        || facts(&[unit.to_owned()])?.iter().any(|fact| fact.active_state == "deactivating")
     {
         if Instant::now() >= deadline {
             let message = format!("{unit} has been stopping for {} s", TIMEOUT.as_secs());
-            return Err(Failed::new(Kind::UnitFailed, unit, message).hint(format!(
-                "Check `systemctl status {unit}` and the disk on the host."
-            )));
+            return Err(Failed::new(Kind::UnitFailed, unit, message)
+                .hint(format!("Check `systemctl status {unit}` and the disk on the host.")));
         }
         pause();
     }
@@ -81,23 +80,10 @@ mod tests {
     )]
     fn a_process_that_keeps_draining_gets_sighup() {
         let mut command = Command::new("env");
-        command.args([
-            "--default-signal=HUP",
-            "sh",
-            "-c",
-            "trap '' TERM; echo; exec sleep 60",
-        ]);
+        command.args(["--default-signal=HUP", "sh", "-c", "trap '' TERM; echo; exec sleep 60"]);
         let mut child = command.stdout(Stdio::piped()).spawn().expect("a shell");
-        child
-            .stdout
-            .take()
-            .expect("a pipe")
-            .read_exact(&mut [0])
-            .expect("the trap is set");
+        child.stdout.take().expect("a pipe").read_exact(&mut [0]).expect("the trap is set");
         end_member(child.id());
-        assert_eq!(
-            child.wait().expect("it exits").signal(),
-            Some(Signal::HUP.as_raw())
-        );
+        assert_eq!(child.wait().expect("it exits").signal(), Some(Signal::HUP.as_raw()));
     }
 }

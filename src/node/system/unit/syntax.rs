@@ -5,10 +5,7 @@ pub(super) fn settings(text: &str) -> Vec<(String, String)> {
     let (mut found, mut joined) = (Vec::new(), String::new());
     // A comment does not end a continuation.
     let lines = text.lines().map(str::trim);
-    for line in lines
-        .filter(|line| !line.starts_with(['#', ';']))
-        .chain([""])
-    {
+    for line in lines.filter(|line| !line.starts_with(['#', ';'])).chain([""]) {
         if let Some(start) = line.strip_suffix('\\') {
             joined.extend([start, " "]);
             continue;
@@ -47,11 +44,7 @@ pub(super) fn words(text: &str) -> Vec<String> {
 pub(super) fn variables(text: &str) -> Vec<(String, String)> {
     let settings = settings(&text.replace("\\\n", "")).into_iter();
     let unquoted = settings.map(|(name, value)| {
-        if value.starts_with(['"', '\'']) {
-            (name, words(&value).concat())
-        } else {
-            (name, value)
-        }
+        if value.starts_with(['"', '\'']) { (name, words(&value).concat()) } else { (name, value) }
     });
     unquoted.collect()
 }
@@ -63,10 +56,7 @@ mod tests {
     #[test]
     fn a_continuation_skips_comments() {
         let text = "[Service]\r\n; A=1\r\nExecStart = /bin/a \\\r\n# --b \\\r\n  --c\r\n";
-        assert_eq!(
-            settings(text),
-            [("ExecStart".to_owned(), "/bin/a  --c".to_owned())]
-        );
+        assert_eq!(settings(text), [("ExecStart".to_owned(), "/bin/a  --c".to_owned())]);
     }
 
     #[test]
@@ -80,9 +70,6 @@ mod tests {
     #[test]
     fn variables_lose_their_quotes() {
         let found = variables("#A=1\nB=\"a b\"\n C = 'c'\nD=d,\\\ne # f\n");
-        assert_eq!(
-            format!("{found:?}"),
-            r#"[("B", "a b"), ("C", "c"), ("D", "d,e # f")]"#
-        );
+        assert_eq!(format!("{found:?}"), r#"[("B", "a b"), ("C", "c"), ("D", "d,e # f")]"#);
     }
 }

@@ -47,9 +47,7 @@ pub(crate) async fn install_binaries(harness: &mut Harness) {
     for program in ["step", "step-ca"] {
         let archive = Archive::only(program);
         let header = archive.header(OWNER, ID, program, &[program]);
-        install(&mut harness.node, header, &archive.content)
-            .await
-            .expect("installed");
+        install(&mut harness.node, header, &archive.content).await.expect("installed");
     }
 }
 
@@ -64,31 +62,19 @@ pub(crate) async fn start(harness: &mut Harness) {
 /// Starts step-ca and waits until it is healthy.
 pub(crate) async fn serve(harness: &mut Harness) {
     let content = format!(
-        "[Service]\n\
-         User=step-ca\n\
-         ExecStart=/opt/bin/step-ca --password-file {DIRECTORY}/secrets/intermediate_password \
-         {DIRECTORY}/config/ca.json\n\
-         Environment=STEPPATH={DIRECTORY}\n"
+        "[Service]\nUser=step-ca\nExecStart=/opt/bin/step-ca --password-file \
+         {DIRECTORY}/secrets/intermediate_password \
+         {DIRECTORY}/config/ca.json\nEnvironment=STEPPATH={DIRECTORY}\n"
     );
     harness.unit(OWNER, ID, UNIT, &content).await;
     harness.control(OWNER, UNIT, Verb::Start).await;
-    until("step-ca is healthy", async || {
-        fact(harness).await.healthy.then_some(())
-    })
-    .await;
+    until("step-ca is healthy", async || fact(harness).await.healthy.then_some(())).await;
 }
 
 /// Observes the CA.
 pub(crate) async fn fact(harness: &mut Harness) -> CaFact {
-    let query = CaQuery {
-        directory: DIRECTORY.to_owned(),
-        port: PORT,
-        ..CaQuery::default()
-    };
-    let request = ObserveRequest {
-        cas: vec![query],
-        ..ObserveRequest::default()
-    };
+    let query = CaQuery { directory: DIRECTORY.to_owned(), port: PORT, ..CaQuery::default() };
+    let request = ObserveRequest { cas: vec![query], ..ObserveRequest::default() };
     let observed = harness.node.observe(request).await.expect("facts");
     observed.into_inner().cas.remove(0)
 }

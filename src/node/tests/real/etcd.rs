@@ -27,11 +27,8 @@ async fn observes_and_changes_the_newest_etcd_version() {
 }
 
 fn names(fact: &EtcdFact) -> Vec<(&str, bool)> {
-    let mut names: Vec<_> = fact
-        .members
-        .iter()
-        .map(|member| (member.name.as_str(), member.is_learner))
-        .collect();
+    let mut names: Vec<_> =
+        fact.members.iter().map(|member| (member.name.as_str(), member.is_learner)).collect();
     names.sort_unstable();
     names
 }
@@ -40,15 +37,10 @@ async fn lifecycle(name: &str, release: Release, version: &str) {
     let mut harness = Harness::up(name, release).await;
     install_binaries(&mut harness, version).await;
     let nothing = FIRST.fact(&mut harness).await;
-    assert!(
-        !nothing.reachable && !nothing.error.is_empty(),
-        "{nothing:?}"
-    );
+    assert!(!nothing.reachable && !nothing.error.is_empty(), "{nothing:?}");
 
     FIRST.start(&mut harness, &[FIRST], "new").await;
-    let single = FIRST
-        .wait_for(&mut harness, "one member answers", |fact| fact.linearizable)
-        .await;
+    let single = FIRST.wait_for(&mut harness, "one member answers", |fact| fact.linearizable).await;
     assert!(single.reachable && single.error.is_empty(), "{single:?}");
     assert_eq!(single.version, version);
     assert_eq!(single.leader_id, single.member_id);
@@ -94,10 +86,8 @@ async fn count_raft_entries(harness: &mut Harness) {
 
 /// Adds the second member, promotes it and makes it the leader. Returns its ID.
 async fn grow(harness: &mut Harness) -> u64 {
-    let request = AddLearnerRequest {
-        etcd: Some(FIRST.query()),
-        peer_urls: vec![SECOND.peer_url()],
-    };
+    let request =
+        AddLearnerRequest { etcd: Some(FIRST.query()), peer_urls: vec![SECOND.peer_url()] };
     let added = harness.node.add_learner(request.clone()).await;
     let second = added.expect("added").into_inner().member_id;
     let again = harness.node.add_learner(request).await;
@@ -120,18 +110,10 @@ async fn grow(harness: &mut Harness) -> u64 {
     });
     assert_eq!(promoted.await, Outcome::Updated);
     let again = harness.node.promote_learner(FIRST.about(second)).await;
-    assert_eq!(
-        again.expect("it votes").into_inner().outcome(),
-        Outcome::NotNeeded
-    );
+    assert_eq!(again.expect("it votes").into_inner().outcome(), Outcome::NotNeeded);
     let moved = harness.node.move_leader(FIRST.about(second)).await;
-    assert_eq!(
-        moved.expect("moved").into_inner().outcome(),
-        Outcome::Updated
-    );
-    let led = FIRST
-        .wait_for(harness, "the second leads", |fact| fact.leader_id == second)
-        .await;
+    assert_eq!(moved.expect("moved").into_inner().outcome(), Outcome::Updated);
+    let led = FIRST.wait_for(harness, "the second leads", |fact| fact.leader_id == second).await;
     assert_eq!(names(&led), [("first", false), ("second", false)]);
     assert!(!SECOND.fact(harness).await.is_learner);
     second
@@ -141,9 +123,7 @@ async fn grow(harness: &mut Harness) -> u64 {
 async fn shrink(harness: &mut Harness, first: u64, second: u64) {
     harness.control(OWNER, &SECOND.unit(), Verb::Stop).await;
     let lost = FIRST
-        .wait_for(harness, "the quorum is lost", |fact| {
-            fact.reachable && !fact.linearizable
-        })
+        .wait_for(harness, "the quorum is lost", |fact| fact.reachable && !fact.linearizable)
         .await;
     assert!(!lost.linearizable_error.is_empty(), "{lost:?}");
     assert!(!SECOND.fact(harness).await.reachable);
@@ -151,9 +131,7 @@ async fn shrink(harness: &mut Harness, first: u64, second: u64) {
     refused(Kind::NotYet, early);
 
     harness.control(OWNER, &SECOND.unit(), Verb::Start).await;
-    FIRST
-        .wait_for(harness, "the quorum is back", |fact| fact.linearizable)
-        .await;
+    FIRST.wait_for(harness, "the quorum is back", |fact| fact.linearizable).await;
     until("the second member is removed", async || {
         // etcd requires the members to have been connected for a few seconds.
         let removed = harness.node.remove_member(FIRST.about(second)).await;
@@ -161,10 +139,7 @@ async fn shrink(harness: &mut Harness, first: u64, second: u64) {
     })
     .await;
     let again = harness.node.remove_member(FIRST.about(second)).await;
-    assert_eq!(
-        again.expect("gone").into_inner().outcome(),
-        Outcome::NotNeeded
-    );
+    assert_eq!(again.expect("gone").into_inner().outcome(), Outcome::NotNeeded);
     let single = FIRST
         .wait_for(harness, "the first is alone", |fact| {
             fact.linearizable && fact.leader_id == first
@@ -177,21 +152,13 @@ async fn shrink(harness: &mut Harness, first: u64, second: u64) {
 /// delay.
 async fn fill(harness: &mut Harness, first: u64) {
     let write = format!(
-        "export ETCDCTL_API=3; head -c 1000000 /dev/zero | tr '\\0' x >/tmp/value; \
-         for i in $(seq 100); do \
-         /opt/bin/etcdctl --endpoints {} put key$i </tmp/value || exit 0; done; exit 1",
+        "export ETCDCTL_API=3; head -c 1000000 /dev/zero | tr '\\0' x >/tmp/value; for i in $(seq \
+         100); do /opt/bin/etcdctl --endpoints {} put key$i </tmp/value || exit 0; done; exit 1",
         FIRST.client_url()
     );
     harness.root(&["sh", "-c", &write]);
-    let full = FIRST
-        .wait_for(harness, "the alarm is raised", |fact| {
-            !fact.alarms.is_empty()
-        })
-        .await;
-    let alarm = EtcdAlarm {
-        member_id: first,
-        kind: "NOSPACE".to_owned(),
-    };
+    let full = FIRST.wait_for(harness, "the alarm is raised", |fact| !fact.alarms.is_empty()).await;
+    let alarm = EtcdAlarm { member_id: first, kind: "NOSPACE".to_owned() };
     assert_eq!(full.alarms, [alarm]);
     assert_eq!(FIRST.lazy_fact(harness).await.alarms, full.alarms);
     assert!(full.linearizable, "reads still succeed: {full:?}");
@@ -201,7 +168,8 @@ async fn fill(harness: &mut Harness, first: u64) {
 async fn compact(harness: &mut Harness) {
     let read_at = |revision: i64| {
         format!(
-            "ETCDCTL_API=3 /opt/bin/etcdctl --endpoints {} get key1 --keys-only --rev {revision} 2>&1",
+            "ETCDCTL_API=3 /opt/bin/etcdctl --endpoints {} get key1 --keys-only --rev {revision} \
+             2>&1",
             FIRST.client_url()
         )
     };
@@ -210,9 +178,7 @@ async fn compact(harness: &mut Harness) {
     harness.root(&["sh", "-c", &read_at(current - 1)]);
 
     for expected in [Outcome::Updated, Outcome::NotNeeded] {
-        let request = CompactRequest {
-            etcd: Some(FIRST.query()),
-        };
+        let request = CompactRequest { etcd: Some(FIRST.query()) };
         let response = harness.node.compact(request).await;
         let response = response.expect("compaction succeeds").into_inner();
         assert_eq!((response.outcome(), response.revision), (expected, current));

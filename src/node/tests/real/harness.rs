@@ -120,10 +120,7 @@ impl Harness {
         let request = EnsureRequest {
             owner: owner.to_owned(),
             id: id.to_owned(),
-            items: items
-                .into_iter()
-                .map(|item| Item { item: Some(item) })
-                .collect(),
+            items: items.into_iter().map(|item| Item { item: Some(item) }).collect(),
             ..EnsureRequest::default()
         };
         self.node.ensure(request).await.expect("ensured");
@@ -142,27 +139,18 @@ impl Harness {
             ..ControlUnitRequest::default()
         };
         let response = self.node.control_unit(request).await;
-        response
-            .unwrap_or_else(|status| panic!("{unit}: {:?}", failure(&status)))
-            .into_inner()
+        response.unwrap_or_else(|status| panic!("{unit}: {:?}", failure(&status))).into_inner()
     }
 }
 
 /// A root-owned, world-readable file, without a path or content.
 pub(crate) fn plain_file() -> File {
-    File {
-        user: "root".to_owned(),
-        group: "root".to_owned(),
-        mode: 0o644,
-        ..File::default()
-    }
+    File { user: "root".to_owned(), group: "root".to_owned(), mode: 0o644, ..File::default() }
 }
 
 /// Starts the helper on the host and connects to it.
 async fn connect(host: &Host) -> (Child, Node) {
-    tokio::time::timeout(TIMEOUT, serve(host))
-        .await
-        .expect("the helper announces itself in time")
+    tokio::time::timeout(TIMEOUT, serve(host)).await.expect("the helper announces itself in time")
 }
 
 async fn serve(host: &Host) -> (Child, Node) {

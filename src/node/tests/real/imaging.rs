@@ -13,6 +13,9 @@ use crate::{
     },
 };
 
+const PROFILE: &[u8] = br#"{"baseProfileName":"iso","platform":"nocloud","arch":"amd64",
+    "input":{"systemExtensions":[{"ociPath":"/layouts/gate"}]}}"#;
+
 /// The limit on the helper's peak resident size while it streams a build.
 const MEMORY_KIB: u64 = 64 << 10;
 
@@ -27,14 +30,8 @@ fn request() -> BuildImageRequest {
 
 /// A build that waits at the gate.
 fn gated() -> BuildImageRequest {
-    let layout = OciLayout {
-        name: "gate".to_owned(),
-        path: GATE.to_owned(),
-    };
-    BuildImageRequest {
-        layouts: vec![layout],
-        ..request()
-    }
+    let layout = OciLayout { name: "gate".to_owned(), path: GATE.to_owned() };
+    BuildImageRequest { layouts: vec![layout], ..request() }
 }
 
 /// Starts a gated build, and waits until it reaches the gate.
@@ -73,9 +70,7 @@ fn assert_clean(harness: &Harness) {
 }
 
 async fn fails(harness: &mut Harness, request: BuildImageRequest, kind: Kind) -> Failure {
-    let failed = build(&mut harness.node, request)
-        .await
-        .expect_err("a failure");
+    let failed = build(&mut harness.node, request).await.expect_err("a failure");
     assert_eq!(failed.kind(), kind, "{failed:?}");
     assert_clean(harness);
     failed
@@ -83,30 +78,19 @@ async fn fails(harness: &mut Harness, request: BuildImageRequest, kind: Kind) ->
 
 /// Each podman release words the error for a missing image or container differently.
 async fn assert_missing_image_fails(harness: &mut Harness) {
-    let absent = BuildImageRequest {
-        image: "registry.internal/stand-in/imager:v9".to_owned(),
-        ..request()
-    };
+    let absent =
+        BuildImageRequest { image: "registry.internal/stand-in/imager:v9".to_owned(), ..request() };
     let failed = fails(harness, absent, Kind::PullFailed).await;
-    assert!(
-        failed.output.join(" ").contains("registry.internal"),
-        "{failed:?}"
-    );
+    assert!(failed.output.join(" ").contains("registry.internal"), "{failed:?}");
 }
 
 #[tokio::test]
 async fn builds_and_streams_an_image() {
     let mut harness = up("imaging", Release::Bullseye).await;
     assert_missing_image_fails(&mut harness).await;
-    let probed = harness
-        .node
-        .probe_engine(ProbeEngineRequest::default())
-        .await;
+    let probed = harness.node.probe_engine(ProbeEngineRequest::default()).await;
     let probed = probed.expect("podman is there").into_inner();
-    assert_eq!(
-        (probed.engine.as_str(), probed.path.as_str()),
-        ("podman", "/usr/bin/podman")
-    );
+    assert_eq!((probed.engine.as_str(), probed.path.as_str()), ("podman", "/usr/bin/podman"));
     let output = harness.root(&["podman", "--version"]);
     assert_eq!(output, format!("podman version {}", probed.version));
 
@@ -122,11 +106,7 @@ async fn builds_and_streams_an_image() {
     });
     let mounts: Vec<&str> = mounts.expect("it says its mounts").split(' ').collect();
     assert!(mounts.contains(&"/out"), "{mounts:?}");
-    assert!(
-        !mounts
-            .iter()
-            .any(|path| path.contains("docker") || path.starts_with("/layouts"))
-    );
+    assert!(!mounts.iter().any(|path| path.contains("docker") || path.starts_with("/layouts")));
     assert_clean(&harness);
     let status = harness.root(&["sh", "-c", "cat /proc/$(pidof etcd-node)/status"]);
     let peak = status
@@ -161,27 +141,19 @@ mod soak {
             Some("Error: error pulling ghcr.io/absent/frr:v1: no route to host")
         );
         let failed = fails(&mut harness, arguments(&["iso"]), Kind::OutputMissing).await;
-        assert!(
-            failed.message.ends_with("it produced metal-amd64.iso"),
-            "{failed:?}"
-        );
+        assert!(failed.message.ends_with("it produced metal-amd64.iso"), "{failed:?}");
         assert_missing_image_fails(&mut harness).await;
 
         // The same build, with a profile on standard input and a layout.
         let profile = BuildImageRequest {
-        arguments: vec!["-".to_owned()],
-        standard_input: br#"{"baseProfileName":"iso","platform":"nocloud","arch":"amd64","input":{"systemExtensions":[{"ociPath":"/layouts/gate"}]}}"#.to_vec(),
-        ..gated()
-    };
+            arguments: vec!["-".to_owned()],
+            standard_input: PROFILE.to_vec(),
+            ..gated()
+        };
         let (_, bytes) = build(&mut harness.node, profile).await.expect("built");
         assert_eq!(bytes, SIZE);
-        let missing = ProbeEngineRequest {
-            engine: "docker".to_owned(),
-        };
-        refused(
-            Kind::EngineUnavailable,
-            harness.node.probe_engine(missing).await,
-        );
+        let missing = ProbeEngineRequest { engine: "docker".to_owned() };
+        refused(Kind::EngineUnavailable, harness.node.probe_engine(missing).await);
         harness.down();
     }
 
@@ -195,10 +167,7 @@ mod soak {
         let stream = half_way(&mut harness.node).await;
         harness.reconnect().await;
         drop(stream);
-        until("the build has ended", async || {
-            containers(&harness).is_empty().then_some(())
-        })
-        .await;
+        until("the build has ended", async || containers(&harness).is_empty().then_some(())).await;
 
         // The container is killed.
         let stream = half_way(&mut harness.node).await;

@@ -33,16 +33,11 @@ async fn installs_a_valid_release_and_leaves_nothing_of_an_invalid_one() {
     let before = everything(&harness);
     let mut other = header();
     other.archive_sha256 = "0".repeat(64);
-    let failure = refused(
-        Kind::ChecksumMismatch,
-        install(&mut harness.node, other, &archive.content).await,
-    );
+    let failure =
+        refused(Kind::ChecksumMismatch, install(&mut harness.node, other, &archive.content).await);
     assert!(failure.message.contains(&archive.sha256), "{failure:?}");
     let half = archive.content.slice(..archive.content.len() / 2);
-    refused(
-        Kind::ChecksumMismatch,
-        install(&mut harness.node, header(), &half).await,
-    );
+    refused(Kind::ChecksumMismatch, install(&mut harness.node, header(), &half).await);
     let after = everything(&harness);
     let changed: Vec<_> = after.symmetric_difference(&before).collect();
     assert!(changed.is_empty(), "{changed:?}");
@@ -58,15 +53,9 @@ async fn installs_a_valid_release_and_leaves_nothing_of_an_invalid_one() {
         assert!(sum.starts_with(&binary.sha256), "{sum}");
     }
     let output = harness.root(&["/opt/bin/etcd", "--version"]);
-    assert!(
-        output.contains(&format!("etcd Version: {version}")),
-        "{output}"
-    );
+    assert!(output.contains(&format!("etcd Version: {version}")), "{output}");
     let again = install(&mut harness.node, header(), &archive.content).await;
-    assert_eq!(
-        again.expect("the same again").into_inner().outcome(),
-        Outcome::NotNeeded
-    );
+    assert_eq!(again.expect("the same again").into_inner().outcome(), Outcome::NotNeeded);
     harness.down();
 }
 
@@ -89,8 +78,7 @@ async fn waiting_uploads_do_not_block_the_running_one() {
     let (begin, rest) = parts.split_at(parts.len() / 2);
     for part in begin {
         let sent = timeout(LONG, sender.send(part.clone())).await;
-        sent.expect("no other upload is running")
-            .expect("it is read");
+        sent.expect("no other upload is running").expect("it is read");
     }
     // Two more uploads of the same archive wait for the first, and send until their windows are
     // full.
@@ -100,10 +88,7 @@ async fn waiting_uploads_do_not_block_the_running_one() {
         let mut left = parts.into_iter();
         let mut unsent = None;
         for part in left.by_ref() {
-            if timeout(Duration::from_millis(500), sender.send(part.clone()))
-                .await
-                .is_err()
-            {
+            if timeout(Duration::from_millis(500), sender.send(part.clone())).await.is_err() {
                 unsent = Some(part);
                 break;
             }
@@ -112,18 +97,11 @@ async fn waiting_uploads_do_not_block_the_running_one() {
     }
     for part in rest {
         let sent = timeout(LONG, sender.send(part.clone())).await;
-        sent.expect("the first upload is not blocked")
-            .expect("it is read");
+        sent.expect("the first upload is not blocked").expect("it is read");
     }
     drop(sender);
-    let answer = timeout(LONG, first)
-        .await
-        .expect("it ends")
-        .expect("no panic");
-    assert_eq!(
-        answer.expect("installed").into_inner().outcome(),
-        Outcome::Added
-    );
+    let answer = timeout(LONG, first).await.expect("it ends").expect("no panic");
+    assert_eq!(answer.expect("installed").into_inner().outcome(), Outcome::Added);
     for (unsent, left, sender, answer) in others {
         // The helper does not read the rest of an archive that is already installed.
         for part in unsent.into_iter().chain(left) {
@@ -132,14 +110,8 @@ async fn waiting_uploads_do_not_block_the_running_one() {
             }
         }
         drop(sender);
-        let answer = timeout(LONG, answer)
-            .await
-            .expect("it ends")
-            .expect("no panic");
-        assert_eq!(
-            answer.expect("there").into_inner().outcome(),
-            Outcome::NotNeeded
-        );
+        let answer = timeout(LONG, answer).await.expect("it ends").expect("no panic");
+        assert_eq!(answer.expect("there").into_inner().outcome(), Outcome::NotNeeded);
     }
     harness.down();
 }

@@ -12,11 +12,7 @@ mod imaging;
 mod install;
 mod member;
 mod member_tls;
-#[expect(
-    unreachable_pub,
-    dead_code,
-    reason = "it is shared with the crate `tests`"
-)]
+#[expect(unreachable_pub, dead_code, reason = "it is shared with the crate `tests`")]
 #[path = "../../../../tests/support/random.rs"]
 mod random;
 mod release;

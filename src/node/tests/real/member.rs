@@ -19,16 +19,8 @@ pub(crate) struct Member {
     peer_port: u16,
 }
 
-pub(crate) const FIRST: Member = Member {
-    name: "first",
-    client_port: 2379,
-    peer_port: 2380,
-};
-pub(crate) const SECOND: Member = Member {
-    name: "second",
-    client_port: 3379,
-    peer_port: 3380,
-};
+pub(crate) const FIRST: Member = Member { name: "first", client_port: 2379, peer_port: 2380 };
+pub(crate) const SECOND: Member = Member { name: "second", client_port: 3379, peer_port: 3380 };
 
 impl Member {
     pub(crate) fn client_url(self) -> String {
@@ -44,37 +36,25 @@ impl Member {
     }
 
     pub(crate) fn query(self) -> EtcdQuery {
-        EtcdQuery {
-            endpoint: self.client_url(),
-            ..EtcdQuery::default()
-        }
+        EtcdQuery { endpoint: self.client_url(), ..EtcdQuery::default() }
     }
 
     /// A request that concerns the member `other`, sent to this member.
     pub(crate) fn about(self, other: u64) -> MemberRequest {
-        MemberRequest {
-            etcd: Some(self.query()),
-            member_id: other,
-            ..MemberRequest::default()
-        }
+        MemberRequest { etcd: Some(self.query()), member_id: other, ..MemberRequest::default() }
     }
 
     /// Starts the member with `members` as the initial cluster, and a quota of 4 MiB.
     pub(crate) async fn start(self, harness: &mut Harness, members: &[Self], state: &str) {
         let data = format!("/var/lib/etcd/{}", self.name);
-        let cluster: Vec<String> = members
-            .iter()
-            .map(|member| format!("{}={}", member.name, member.peer_url()))
-            .collect();
+        let cluster: Vec<String> =
+            members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
         let (client, peer) = (self.client_url(), self.peer_url());
         let content = format!(
-            "[Service]\n\
-             Type=notify\n\
-             ExecStart=/opt/bin/etcd --name {name} --data-dir {data} \
-             --listen-client-urls {client} --advertise-client-urls {client} \
-             --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} \
-             --initial-cluster {cluster} --initial-cluster-state {state} \
-             --quota-backend-bytes 4194304\n",
+            "[Service]\nType=notify\nExecStart=/opt/bin/etcd --name {name} --data-dir {data} \
+             --listen-client-urls {client} --advertise-client-urls {client} --listen-peer-urls \
+             {peer} --initial-advertise-peer-urls {peer} --initial-cluster {cluster} \
+             --initial-cluster-state {state} --quota-backend-bytes 4194304\n",
             name = self.name,
             cluster = cluster.join(","),
         );
@@ -86,9 +66,7 @@ impl Member {
             shared: false,
             data: true,
         };
-        harness
-            .ensure(OWNER, ID, [Desired::Directory(directory)])
-            .await;
+        harness.ensure(OWNER, ID, [Desired::Directory(directory)]).await;
         harness.unit(OWNER, ID, &self.unit(), &content).await;
         harness.control(OWNER, &self.unit(), Verb::Start).await;
     }
@@ -105,10 +83,7 @@ impl Member {
 
     async fn observe(self, harness: &mut Harness, lazy_alarms: bool) -> EtcdFact {
         let request = ObserveRequest {
-            etcd: vec![EtcdQuery {
-                lazy_alarms,
-                ..self.query()
-            }],
+            etcd: vec![EtcdQuery { lazy_alarms, ..self.query() }],
             ..ObserveRequest::default()
         };
         let observed = harness.node.observe(request).await.expect("facts");
@@ -134,7 +109,5 @@ impl Member {
 pub(crate) async fn install_binaries(harness: &mut Harness, version: &str) {
     let archive = Archive::of("etcd", version);
     let header = archive.header(OWNER, ID, "etcd", &["etcd", "etcdctl"]);
-    install(&mut harness.node, header, &archive.content)
-        .await
-        .expect("installed");
+    install(&mut harness.node, header, &archive.content).await.expect("installed");
 }

@@ -29,24 +29,14 @@ pub(crate) async fn check_connections(harness: &mut Harness, version: &str) {
     assert_eq!(fact.members.len(), 1);
 
     let other = observe(harness, "other.example").await;
-    assert!(
-        !other.reachable && other.error.contains("invalid peer certificate"),
-        "{other:?}"
-    );
+    assert!(!other.reachable && other.error.contains("invalid peer certificate"), "{other:?}");
 }
 
 async fn start(harness: &mut Harness) {
     let pair = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
-    let files = [
-        (CERTIFICATE, pair.cert.pem()),
-        (KEY, pair.signing_key.serialize_pem()),
-    ];
+    let files = [(CERTIFICATE, pair.cert.pem()), (KEY, pair.signing_key.serialize_pem())];
     let files = files.map(|(path, pem)| {
-        Desired::File(File {
-            path: path.to_owned(),
-            content: pem.into_bytes(),
-            ..plain_file()
-        })
+        Desired::File(File { path: path.to_owned(), content: pem.into_bytes(), ..plain_file() })
     });
     harness.ensure(OWNER, ID, files).await;
     let unit = format!(
@@ -83,8 +73,6 @@ fn accepted_connections(harness: &Harness) -> u64 {
     let mut rows = text.lines().filter(|line| line.starts_with("Tcp:"));
     let (names, values) = (rows.next().expect("names"), rows.next().expect("values"));
     let mut counters = names.split(' ').zip(values.split(' '));
-    let (_, value) = counters
-        .find(|(name, _)| *name == "PassiveOpens")
-        .expect("the counter");
+    let (_, value) = counters.find(|(name, _)| *name == "PassiveOpens").expect("the counter");
     value.parse().expect("a number")
 }

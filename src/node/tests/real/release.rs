@@ -28,10 +28,7 @@ pub(crate) struct Archive {
 /// The versions of a product that the lab has, in order.
 pub(crate) fn versions(program: &str) -> Vec<String> {
     let programs = Program::named(program).expect("the lab builds it");
-    programs
-        .into_iter()
-        .map(|program| program.version)
-        .collect()
+    programs.into_iter().map(|program| program.version).collect()
 }
 
 impl Archive {
@@ -127,6 +124,5 @@ pub(crate) async fn install(
     header: InstallHeader,
     content: &Bytes,
 ) -> Result<Response<InstallResponse>, Status> {
-    node.install(tokio_stream::iter(messages(header, content)))
-        .await
+    node.install(tokio_stream::iter(messages(header, content))).await
 }

@@ -15,29 +15,17 @@ use crate::{
 const PATH: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.crt";
 const ISSUER: &str = "/etc/etcd/issuers/main.json";
 /// The command that the timer runs.
-const RENEW: [&str; 8] = [
-    HELPER,
-    "renew",
-    "--certificate",
-    PATH,
-    "--key",
-    KEY,
-    "--issuer",
-    ISSUER,
-];
+const RENEW: [&str; 8] = [HELPER, "renew", "--certificate", PATH, "--key", KEY, "--issuer", ISSUER];
 const CA_UNAVAILABLE: &str = "renewing it failed at every URL of CA";
 
-/// Forces a renewal, checks its exit code and that its output contains `expected`, and returns that output.
+/// Forces a renewal, checks its exit code and that its output contains `expected`, and returns that
+/// output.
 #[track_caller]
 fn force_renewal(harness: &Harness, code: i32, expected: &str) -> String {
     let argv = [&RENEW[..], &["--force"]].concat();
     let output = harness.host().root(&argv).expect("the helper starts");
     assert_eq!(output.status.code(), Some(code), "{output:?}");
-    let text = if code == 0 {
-        &output.stdout
-    } else {
-        &output.stderr
-    };
+    let text = if code == 0 { &output.stdout } else { &output.stderr };
     let text = String::from_utf8_lossy(text).into_owned();
     assert!(text.contains(expected), "{output:?}");
     text
@@ -45,29 +33,16 @@ fn force_renewal(harness: &Harness, code: i32, expected: &str) -> String {
 
 /// Verifies the certificate with the real step, and returns its facts.
 async fn certificate(harness: &mut Harness) -> CertificateFact {
-    harness.root(&[
-        "/opt/bin/step",
-        "certificate",
-        "verify",
-        PATH,
-        "--roots",
-        ROOT,
-    ]);
+    harness.root(&["/opt/bin/step", "certificate", "verify", PATH, "--roots", ROOT]);
     let query = CertificateQuery {
         path: PATH.to_owned(),
         key_path: KEY.to_owned(),
         ..CertificateQuery::default()
     };
-    let request = ObserveRequest {
-        certificates: vec![query],
-        ..ObserveRequest::default()
-    };
+    let request = ObserveRequest { certificates: vec![query], ..ObserveRequest::default() };
     let observed = harness.node.observe(request).await.expect("facts");
     let observed = observed.into_inner().certificates.remove(0);
-    assert!(
-        observed.key_matches && observed.error.is_empty(),
-        "{observed:?}"
-    );
+    assert!(observed.key_matches && observed.error.is_empty(), "{observed:?}");
     observed
 }
 
@@ -78,12 +53,7 @@ fn names(fact: &CertificateFact) -> (&str, &[String], &[String]) {
 /// Has the CA sign a certificate, and installs it.
 async fn issue(harness: &mut Harness) {
     let request = request(harness).await;
-    let signed = harness
-        .node
-        .sign(request)
-        .await
-        .expect("signed")
-        .into_inner();
+    let signed = harness.node.sign(request).await.expect("signed").into_inner();
     let request = InstallCertificateRequest {
         owner: CLUSTER.to_owned(),
         id: CLUSTER_ID.to_owned(),
@@ -95,15 +65,9 @@ async fn issue(harness: &mut Harness) {
         mode: 0o444,
     };
     let installed = harness.node.install_certificate(request.clone()).await;
-    assert_eq!(
-        installed.expect("installed").into_inner().outcome(),
-        Outcome::Added
-    );
+    assert_eq!(installed.expect("installed").into_inner().outcome(), Outcome::Added);
     let again = harness.node.install_certificate(request).await;
-    assert_eq!(
-        again.expect("there").into_inner().outcome(),
-        Outcome::NotNeeded
-    );
+    assert_eq!(again.expect("there").into_inner().outcome(), Outcome::NotNeeded);
 }
 
 /// Writes the issuer file. Nothing listens at its first URL.
@@ -116,22 +80,14 @@ async fn trust(harness: &mut Harness, fingerprint: &str, root_pem: &str) {
         "fingerprint": fingerprint,
         "root_pem": root_pem,
     });
-    let file = File {
-        path: ISSUER.to_owned(),
-        content: issuer.to_string().into_bytes(),
-        ..plain_file()
-    };
-    harness
-        .ensure(CLUSTER, CLUSTER_ID, [Desired::File(file)])
-        .await;
+    let file =
+        File { path: ISSUER.to_owned(), content: issuer.to_string().into_bytes(), ..plain_file() };
+    harness.ensure(CLUSTER, CLUSTER_ID, [Desired::File(file)]).await;
 }
 
 /// Why a renewal could not reach the CA; empty if it could.
 async fn issuer_error(harness: &mut Harness) -> String {
-    let request = ObserveRequest {
-        issuers: vec![ISSUER.to_owned()],
-        ..ObserveRequest::default()
-    };
+    let request = ObserveRequest { issuers: vec![ISSUER.to_owned()], ..ObserveRequest::default() };
     let observed = harness.node.observe(request).await.expect("facts");
     observed.into_inner().issuers.remove(0).error
 }
@@ -144,11 +100,7 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     let ca = fact(&mut harness).await;
     assert_eq!(issuer_error(&mut harness).await, "", "no issuer file");
     trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
-    assert_eq!(
-        issuer_error(&mut harness).await,
-        "",
-        "one of the two URLs responds"
-    );
+    assert_eq!(issuer_error(&mut harness).await, "", "one of the two URLs responds");
     let first = certificate(&mut harness).await;
 
     assert_eq!(harness.root(&RENEW), "", "not due");
@@ -159,10 +111,7 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     assert_ne!(second.fingerprint, first.fingerprint);
     assert_eq!(second.chain_fingerprint, first.chain_fingerprint);
     assert_eq!(names(&second), names(&first));
-    assert_eq!(
-        harness.root(&["stat", "--format", "%a %U:%G", PATH]),
-        "444 root:root"
-    );
+    assert_eq!(harness.root(&["stat", "--format", "%a %U:%G", PATH]), "444 root:root");
     let good = harness.root(&["cat", "/var/lib/etcd-node/renew/main.json"]);
     assert!(good.contains(&format!(":{PORT}\"")), "{good}");
 

@@ -30,14 +30,7 @@ async fn creates_a_ca_once_with_private_secrets() {
     let fingerprint = harness.root(&["/opt/bin/step", "certificate", "fingerprint", ROOT]);
     assert_eq!(created.root_fingerprint, fingerprint);
     let intermediate = format!("{DIRECTORY}/certs/intermediate_ca.crt");
-    harness.root(&[
-        "/opt/bin/step",
-        "certificate",
-        "verify",
-        &intermediate,
-        "--roots",
-        ROOT,
-    ]);
+    harness.root(&["/opt/bin/step", "certificate", "verify", &intermediate, "--roots", ROOT]);
     let secrets = format!("{DIRECTORY}/secrets");
     let open = harness.root(&[
         "find",
@@ -75,10 +68,7 @@ async fn creates_a_ca_once_with_private_secrets() {
     let observed = fact(&mut harness).await;
     assert_eq!(observed.root_fingerprint, fingerprint);
     assert_eq!(observed.provisioners, ["etcd-provisioner"]);
-    assert!(
-        observed.intermediate_not_after_ms < observed.root_not_after_ms,
-        "{observed:?}"
-    );
+    assert!(observed.intermediate_not_after_ms < observed.root_not_after_ms, "{observed:?}");
     harness.down();
 }
 
@@ -90,18 +80,9 @@ async fn signs_only_the_expected_names_for_the_registered_consumer() {
 
     // These are rejected before the consumer is registered.
     for bad in [
-        SignRequest {
-            dns_names: vec!["k8s.peer.etcd.internal".to_owned()],
-            ..good.clone()
-        },
-        SignRequest {
-            common_name: "etcd-k8s-1".to_owned(),
-            ..good.clone()
-        },
-        SignRequest {
-            consumer: Some(consumer("other", "2")),
-            ..good.clone()
-        },
+        SignRequest { dns_names: vec!["k8s.peer.etcd.internal".to_owned()], ..good.clone() },
+        SignRequest { common_name: "etcd-k8s-1".to_owned(), ..good.clone() },
+        SignRequest { consumer: Some(consumer("other", "2")), ..good.clone() },
     ] {
         refused(Kind::NamesRefused, harness.node.sign(bad).await);
     }
@@ -111,17 +92,11 @@ async fn signs_only_the_expected_names_for_the_registered_consumer() {
     let signed = signed.expect("signed").into_inner();
     assert_eq!(signed.chain_pem.matches("BEGIN CERTIFICATE").count(), 2);
     assert_eq!(signed.root_pem, harness.root(&["cat", ROOT]) + "\n");
-    assert_eq!(
-        fact(&mut harness).await.consumers,
-        [consumer("k8s", "k8s-1")]
-    );
+    assert_eq!(fact(&mut harness).await.consumers, [consumer("k8s", "k8s-1")]);
     // A token is single-use, but the same CSR can be signed repeatedly.
     harness.node.sign(good.clone()).await.expect("again");
 
-    let other = SignRequest {
-        consumer: Some(consumer("k8s", "k8s-2")),
-        ..good.clone()
-    };
+    let other = SignRequest { consumer: Some(consumer("k8s", "k8s-2")), ..good.clone() };
     let failure = refused(Kind::Conflict, harness.node.sign(other.clone()).await);
     assert!(failure.message.contains("k8s-1"), "{failure:?}");
     let forget = ForgetConsumerRequest {
@@ -129,23 +104,14 @@ async fn signs_only_the_expected_names_for_the_registered_consumer() {
         consumer: good.consumer.clone(),
     };
     let forgotten = harness.node.forget_consumer(forget).await;
-    assert_eq!(
-        forgotten.expect("forgotten").into_inner().outcome(),
-        Outcome::Updated
-    );
+    assert_eq!(forgotten.expect("forgotten").into_inner().outcome(), Outcome::Updated);
     harness.node.sign(other.clone()).await.expect("free now");
 
-    let long = SignRequest {
-        lifetime_seconds: 10 * 24 * 3600,
-        ..other.clone()
-    };
+    let long = SignRequest { lifetime_seconds: 10 * 24 * 3600, ..other.clone() };
     let failure = refused(Kind::CaRefused, harness.node.sign(long).await);
     assert!(failure.message.contains("more than"), "{failure:?}");
 
-    let elsewhere = SignRequest {
-        ca_directory: "/etc/step-ca-other".to_owned(),
-        ..other.clone()
-    };
+    let elsewhere = SignRequest { ca_directory: "/etc/step-ca-other".to_owned(), ..other.clone() };
     let failure = refused(Kind::CaUnavailable, harness.node.sign(elsewhere).await);
     assert_eq!(failure.subject, "/etc/step-ca-other");
     harness.control(OWNER, UNIT, Verb::Stop).await;
@@ -162,11 +128,11 @@ async fn signs_only_the_expected_names_for_the_registered_consumer() {
 /// Replaces the intermediate with an expired one for the same key.
 fn expire_intermediate(harness: &Harness) {
     let script = format!(
-        "cd {DIRECTORY} && /opt/bin/step certificate create 'Main Intermediate CA' /tmp/expired.crt \
-         --key secrets/intermediate_ca_key --password-file secrets/intermediate_password \
-         --profile intermediate-ca --ca certs/root_ca.crt --ca-key secrets/root_ca_key \
-         --ca-password-file secrets/root_password --not-before=-48h --not-after=-24h \
-         && cat /tmp/expired.crt >certs/intermediate_ca.crt"
+        "cd {DIRECTORY} && /opt/bin/step certificate create 'Main Intermediate CA' \
+         /tmp/expired.crt --key secrets/intermediate_ca_key --password-file \
+         secrets/intermediate_password --profile intermediate-ca --ca certs/root_ca.crt --ca-key \
+         secrets/root_ca_key --ca-password-file secrets/root_password --not-before=-48h \
+         --not-after=-24h && cat /tmp/expired.crt >certs/intermediate_ca.crt"
     );
     harness.root(&["sh", "-ceu", &script]);
 }

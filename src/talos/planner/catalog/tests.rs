@@ -28,7 +28,8 @@ fn suggests_a_version_for_an_unknown_one() {
     check(
         |config, _| config.talos_version = "v1.11.6".into(),
         &expect![
-            "E talos_version: The factory does not offer Talos v1.11.6: https://factory.talos.dev: the latest available patch release is v1.11.5."
+            "E talos_version: The factory does not offer Talos v1.11.6: \
+             https://factory.talos.dev: the latest available patch release is v1.11.5."
         ],
     );
 }
@@ -55,7 +56,8 @@ fn reports_unknown_and_renamed_extensions() {
             config.schematic = yaml.into();
         },
         &expect![
-            "E schematic: Extension siderolabs/i916 does not exist for Talos v1.11.5: https://factory.talos.dev offers siderolabs/i915. Did you mean that?"
+            "E schematic: Extension siderolabs/i916 does not exist for Talos v1.11.5: \
+             https://factory.talos.dev offers siderolabs/i915. Did you mean that?"
         ],
     );
 }
@@ -69,7 +71,8 @@ fn reports_unknown_overlays() {
             config.schematic = "overlay: {image: a, name: rpi_genric}".into();
         },
         &expect![
-            "E schematic: Overlay rpi_genric does not exist for Talos v1.11.5: https://factory.talos.dev offers rpi_generic. Did you mean that?"
+            "E schematic: Overlay rpi_genric does not exist for Talos v1.11.5: \
+             https://factory.talos.dev offers rpi_generic. Did you mean that?"
         ],
     );
 }
@@ -80,13 +83,16 @@ fn only_warns_if_the_factory_is_unreachable() {
     check(
         |_, catalog| catalog.versions = unreachable(),
         &expect![
-            "W talos_version: Cannot verify the Talos version and extensions: https://factory.talos.dev is unreachable: connection refused. An invalid version or extension will fail during apply."
+            "W talos_version: Cannot verify the Talos version and extensions: \
+             https://factory.talos.dev is unreachable: connection refused. An invalid version or \
+             extension will fail during apply."
         ],
     );
     check(
         |_, catalog| catalog.extensions = Some(unreachable()),
         &expect![
-            "W talos_version: Cannot verify the names of extensions: https://factory.talos.dev is unreachable: connection refused. An invalid name will fail during apply."
+            "W talos_version: Cannot verify the names of extensions: https://factory.talos.dev is \
+             unreachable: connection refused. An invalid name will fail during apply."
         ],
     );
 }

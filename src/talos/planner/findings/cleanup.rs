@@ -9,9 +9,8 @@ use crate::{
 
 /// Removes obsolete owned files, but only if nothing blocks the desired ones.
 pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
-    let is_blocked = found
-        .iter()
-        .any(|finding| finding.waits.is_some() || finding.refusal.is_some());
+    let is_blocked =
+        found.iter().any(|finding| finding.waits.is_some() || finding.refusal.is_some());
     if is_blocked {
         return;
     }
@@ -25,12 +24,7 @@ pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut
             }));
         }
     }
-    for local in observed
-        .recorded
-        .local
-        .iter()
-        .filter(|local| local.is_owned)
-    {
+    for local in observed.recorded.local.iter().filter(|local| local.is_owned) {
         let is_configured = desired.local_file.as_ref() == Some(&local.path);
         let actual = observed.local.get(&local.path);
         if !is_configured && matches!(actual, None | Some(Fact::Known(Some(_)))) {
@@ -50,8 +44,8 @@ pub(crate) fn modified_file(observed: &Observed, file: &RecordedFile) -> Option<
     let wrote = file.bytes.size_bytes;
     (*size != wrote).then(|| {
         format!(
-            "{}:{} on {} has {size} bytes, but this resource wrote {wrote}. The file was \
-             replaced outside this resource.",
+            "{}:{} on {} has {size} bytes, but this resource wrote {wrote}. The file was replaced \
+             outside this resource.",
             file.storage, file.volume, file.node
         )
     })
@@ -92,10 +86,8 @@ pub fn forget_unreachable(desired: &Desired, observed: &mut Observed) -> Vec<Str
     let mut forgotten = Vec::new();
     let mut recorded = std::mem::take(&mut observed.recorded.files);
     recorded.retain(|file| {
-        let is_unreachable = matches!(
-            observed.storage(&file.storage, &file.node),
-            Some(Fact::Unknown(_))
-        );
+        let is_unreachable =
+            matches!(observed.storage(&file.storage, &file.node), Some(Fact::Unknown(_)));
         if is_unreachable && !desired.includes(file) {
             forgotten.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
             return false;

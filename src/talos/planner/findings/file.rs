@@ -86,13 +86,7 @@ pub(super) fn files(
         }
     }
     found.extend(unreachable.findings(index, target));
-    found.extend(from_record(
-        desired,
-        observed,
-        target,
-        unobserved,
-        |nodes| place(nodes, false),
-    ));
+    found.extend(from_record(desired, observed, target, unobserved, |nodes| place(nodes, false)));
 }
 
 /// Plans for the nodes that were not observed, by trusting the record.
@@ -158,9 +152,9 @@ fn missing_privilege(index: usize, target: &Target, missing_privileges: &str) ->
         "Missing Proxmox privilege",
         format!(
             "Cannot write the image to storage {storage}: the provider's Proxmox user lacks \
-             {missing_privileges}. Grant it to the user, and also to the API token if the token uses \
-             privilege separation. If the same apply grants it, reference the storage name from \
-             that resource to defer this check until apply."
+             {missing_privileges}. Grant it to the user, and also to the API token if the token \
+             uses privilege separation. If the same apply grants it, reference the storage name \
+             from that resource to defer this check until apply."
         ),
     )
 }
@@ -187,8 +181,8 @@ fn not_found(index: usize, target: &Target, node: &str, absent: Absent) -> Findi
             "Storage not available on the node",
             format!(
                 "Storage {storage} is disabled or restricted to nodes other than {node}, so \
-                 guests on {node} could not boot from it. Check its nodes and disable options \
-                 in /etc/pve/storage.cfg."
+                 guests on {node} could not boot from it. Check its nodes and disable options in \
+                 /etc/pve/storage.cfg."
             ),
         ),
     }
@@ -216,8 +210,8 @@ fn name_conflict(desired: &Desired, target: &Target, node: &str) -> Finding {
         "File name already in use",
         format!(
             "{node} already has {}:{} with different content, and VMs may boot from it. Remove \
-             file_name to get a default name that includes the image ID, choose another name, \
-             or set overwrite = true.",
+             file_name to get a default name that includes the image ID, choose another name, or \
+             set overwrite = true.",
             target.storage,
             desired.volume()
         ),
@@ -235,11 +229,7 @@ fn file(
 ) -> Option<Finding> {
     let node = &place.nodes[0];
     let volid = place.volid();
-    let label = if place.is_shared {
-        format!("{} (shared)", place.storage)
-    } else {
-        node.clone()
-    };
+    let label = if place.is_shared { format!("{} (shared)", place.storage) } else { node.clone() };
     let recorded = recorded(desired, observed, &place.storage, node);
     let same = recorded.filter(|file| file.content == desired.content());
     let size = actual.files.get(&place.volume).copied();
@@ -252,11 +242,8 @@ fn file(
             if is_current(desired, observed, same) {
                 return None;
             }
-            let sentence = other_build(
-                &format!("{label}: {volid}"),
-                &same.bytes,
-                place.bytes.as_ref(),
-            );
+            let sentence =
+                other_build(&format!("{label}: {volid}"), &same.bytes, place.bytes.as_ref());
             Some(if same.is_owned || desired.overwrite {
                 write(true).with_drift(sentence)
             } else {
@@ -264,10 +251,8 @@ fn file(
             })
         }
         (Some(size), Some(same), _) => {
-            let sentence = format!(
-                "{label}: {volid} has {size} bytes instead of {}",
-                same.bytes.size_bytes
-            );
+            let sentence =
+                format!("{label}: {volid} has {size} bytes instead of {}", same.bytes.size_bytes);
             // An adopted file is replaced only with `overwrite`.
             Some(if same.is_owned || desired.overwrite {
                 write(true).with_drift(sentence)
@@ -317,33 +302,20 @@ fn unmanaged(
     let detail = format!(
         "{} on {} was not written by this resource. Proxmox reports only the size of a file, so \
          if the size matches, the file is adopted as the image and is kept on destroy. To be \
-         certain of its content, delete it, set overwrite = true, or set transfer = \
-         \"download\", which compares checksums.",
+         certain of its content, delete it, set overwrite = true, or set transfer = \"download\", \
+         which compares checksums.",
         place.volid(),
         listed(&place.nodes)
     );
     Finding {
         steps: vec![Step::AdoptFile(place.clone())],
-        warning: Some(problem(
-            false,
-            Common::FILE_NAME,
-            "File already exists",
-            detail,
-        )),
+        warning: Some(problem(false, Common::FILE_NAME, "File already exists", detail)),
         ..Finding::default()
     }
 }
 
 /// Storage types that cannot hold files (`content` in `plugindata` of pve-storage's plugins).
-const DISKS_ONLY: [&str; 7] = [
-    "iscsi",
-    "iscsidirect",
-    "lvm",
-    "lvmthin",
-    "rbd",
-    "zfs",
-    "zfspool",
-];
+const DISKS_ONLY: [&str; 7] = ["iscsi", "iscsidirect", "lvm", "lvmthin", "rbd", "zfs", "zfspool"];
 
 /// Checks the content types, privileges and free space that a write needs.
 fn check_writable(
@@ -355,11 +327,7 @@ fn check_writable(
 ) -> Option<Finding> {
     let kind = desired.content_kind();
     let at = ProxmoxConfig::path(index, ProxmoxConfig::STORAGE);
-    let on = if place.is_shared {
-        String::new()
-    } else {
-        format!(" on {}", place.nodes[0])
-    };
+    let on = if place.is_shared { String::new() } else { format!(" on {}", place.nodes[0]) };
     if !actual.content.is_empty() && !actual.content.iter().any(|known| known == kind.as_str()) {
         return Some(Finding::error(
             at,

@@ -16,16 +16,10 @@ use crate::{
 pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
     let steps = || found.iter().flat_map(|finding| &finding.steps);
     let needs_bytes = |step: &Step| {
-        matches!(
-            step,
-            Step::Upload { .. } | Step::WriteLocal { .. } | Step::PublishArtifact { .. }
-        )
+        matches!(step, Step::Upload { .. } | Step::WriteLocal { .. } | Step::PublishArtifact { .. })
     };
     let needs_hash = |step: &Step| {
-        matches!(
-            step,
-            Step::DownloadByNode { .. } | Step::AdoptFile(_) | Step::AdoptLocal { .. }
-        )
+        matches!(step, Step::DownloadByNode { .. } | Step::AdoptFile(_) | Step::AdoptLocal { .. })
     };
     // The checksum is an output even without a destination, and the factory does not report it.
     let is_refused = found.iter().any(|finding| finding.refusal.is_some());
@@ -42,9 +36,7 @@ pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut V
         Ok(step) => found.insert(0, Finding::step(step)),
         Err(waits) => {
             for finding in found.iter_mut() {
-                finding
-                    .steps
-                    .retain(|step| !needs_bytes(step) && !needs_hash(step));
+                finding.steps.retain(|step| !needs_bytes(step) && !needs_hash(step));
             }
             found.insert(0, waits.into());
         }
@@ -53,10 +45,7 @@ pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut V
 
 /// The step that obtains the image, or the outage that prevents it.
 fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
-    let fetch = |origin| Step::FetchImage {
-        origin,
-        keeps_bytes: desired.keeps_bytes(),
-    };
+    let fetch = |origin| Step::FetchImage { origin, keeps_bytes: desired.keeps_bytes() };
     if let Some(origin) = in_local_file(desired, observed) {
         return Ok(fetch(origin));
     }
@@ -70,14 +59,9 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
             _ => match observed.schematic(url, id) {
                 Some(Fact::Unknown(reason)) => Err(Wait::new(
                     Config::FACTORY_URL,
-                    format!(
-                        "the Image Factory {} is unreachable: {reason}",
-                        url.as_str()
-                    ),
+                    format!("the Image Factory {} is unreachable: {reason}", url.as_str()),
                 )),
-                _ => Ok(fetch(Origin::Factory(
-                    desired.image_url().unwrap_or_default(),
-                ))),
+                _ => Ok(fetch(Origin::Factory(desired.image_url().unwrap_or_default()))),
             },
         },
         Source::Imager(_) => {
@@ -93,12 +77,15 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
     }
 }
 
-/// A recorded local file that still holds the image. It saves a download or a second, different build.
+/// A recorded local file that still holds the image. It saves a download or a second, different
+/// build.
 fn in_local_file(desired: &Desired, observed: &Observed) -> Option<Origin> {
     let image = observed.bytes(desired)?;
     let mut paths = observed.recorded.local.iter().map(|local| &local.path);
     let path = paths.find(|path| {
-        matches!(observed.local.get(*path), Some(Fact::Known(Some(actual))) if actual.matches(&image))
+        matches!(
+            observed.local.get(*path), Some(Fact::Known(Some(actual))) if actual.matches(&image)
+        )
     })?;
     Some(Origin::Path(path.clone()))
 }

@@ -38,11 +38,8 @@ pub(super) fn local_file(desired: &Desired, observed: &Observed) -> Option<Findi
         )),
         (Some(Fact::Known(Some(actual))), Some(current)) => {
             let drift = drift(desired, observed, current, actual)?;
-            let finding = if may_replace {
-                write(path)
-            } else {
-                unmanaged(desired, observed, path, actual)
-            };
+            let finding =
+                if may_replace { write(path) } else { unmanaged(desired, observed, path, actual) };
             Some(finding.with_drift(drift))
         }
         (Some(Fact::Known(Some(_))), None) if may_replace => Some(write(path)),
@@ -51,9 +48,7 @@ pub(super) fn local_file(desired: &Desired, observed: &Observed) -> Option<Findi
 }
 
 fn write(path: &str) -> Finding {
-    Finding::step(Step::WriteLocal {
-        path: path.to_owned(),
-    })
+    Finding::step(Step::WriteLocal { path: path.to_owned() })
 }
 
 fn warning(summary: &str, detail: String) -> Finding {
@@ -63,8 +58,9 @@ fn warning(summary: &str, detail: String) -> Finding {
     }
 }
 
-/// A state is shared between machines and the file is not. If a missing file always were drift, every CI runner would
-/// plan a download or a build. It is drift only where the file is the resource's whole purpose and needs no build.
+/// A state is shared between machines and the file is not. If a missing file always were drift,
+/// every CI runner would plan a download or a build. It is drift only where the file is the
+/// resource's whole purpose and needs no build.
 fn missing(desired: &Desired, path: &str) -> Finding {
     let is_only_destination = desired.targets.is_empty() && desired.artifact.is_none();
     if is_only_destination && !matches!(desired.source, Source::Imager(_)) {
@@ -73,8 +69,9 @@ fn missing(desired: &Desired, path: &str) -> Finding {
     warning(
         "The local file is not on this machine",
         format!(
-            "{path} was deleted, or written on another machine. It is not written again while the image is \
-             unchanged. To write it here, change local_file, or remove it, apply, and set it again."
+            "{path} was deleted, or written on another machine. It is not written again while the \
+             image is unchanged. To write it here, change local_file, or remove it, apply, and \
+             set it again."
         ),
     )
 }
@@ -98,16 +95,15 @@ fn drift(
     (image.sha256 != bytes.sha256).then(|| other_build(path, bytes, Some(&image)))
 }
 
-/// A file that this resource did not write is adopted if it is the image, and is never replaced or removed.
+/// A file that this resource did not write is adopted if it is the image, and is never replaced or
+/// removed.
 fn unmanaged(
     desired: &Desired,
     observed: &Observed,
     path: &str,
     actual: &ObservedLocalFile,
 ) -> Finding {
-    let adopt = Finding::step(Step::AdoptLocal {
-        path: path.to_owned(),
-    });
+    let adopt = Finding::step(Step::AdoptLocal { path: path.to_owned() });
     let advice = "Move it, choose another path, or set overwrite = true.";
     match observed.bytes(desired) {
         Some(image) if actual.matches(&image) => adopt,
@@ -117,8 +113,9 @@ fn unmanaged(
             ..warning(
                 "The local file already exists",
                 format!(
-                    "The checksum of the image is known only after it is downloaded. The apply adopts {path} if it \
-                     is the image, and fails otherwise. If it is another file: {advice}"
+                    "The checksum of the image is known only after it is downloaded. The apply \
+                     adopts {path} if it is the image, and fails otherwise. If it is another \
+                     file: {advice}"
                 ),
             )
         },
@@ -130,8 +127,8 @@ fn unmanaged(
     }
 }
 
-/// Warns if a copy needs its source's local file and this machine does not have it. This is no error, because the same
-/// apply may write the file first.
+/// Warns if a copy needs its source's local file and this machine does not have it. This is no
+/// error, because the same apply may write the file first.
 pub(super) fn missing_source(
     desired: &Desired,
     observed: &Observed,
@@ -143,8 +140,9 @@ pub(super) fn missing_source(
     let is_built = observed.bytes(desired).is_some();
     let is_missing = !matches!(observed.local.get(path)?, Fact::Known(Some(_)));
     let detail = format!(
-        "The image is available only as {path}, which cannot be read on this machine. The apply fails unless the \
-         source writes it first. Apply on the machine that has the file, or set artifact_repository on the source."
+        "The image is available only as {path}, which cannot be read on this machine. The apply \
+         fails unless the source writes it first. Apply on the machine that has the file, or set \
+         artifact_repository on the source."
     );
     (is_needed && is_built && is_missing).then(|| Finding {
         warning: Some(problem(

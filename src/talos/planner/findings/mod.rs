@@ -43,10 +43,7 @@ pub(super) struct Finding {
 
 impl Finding {
     fn step(step: Step) -> Self {
-        Self {
-            steps: vec![step],
-            ..Self::default()
-        }
+        Self { steps: vec![step], ..Self::default() }
     }
 
     fn waits(place: impl Into<Path>, sentence: String) -> Self {
@@ -54,32 +51,20 @@ impl Finding {
     }
 
     fn outage(sentence: String) -> Self {
-        Self {
-            outage: Some(sentence),
-            ..Self::default()
-        }
+        Self { outage: Some(sentence), ..Self::default() }
     }
 
     /// Marks an outage of a storage that VMs boot from.
     fn affecting_status(self) -> Self {
-        Self {
-            affects_status: true,
-            ..self
-        }
+        Self { affects_status: true, ..self }
     }
 
     fn error(place: impl Into<Path>, summary: &str, detail: String) -> Self {
-        Self {
-            refusal: Some(problem(true, place, summary, detail)),
-            ..Self::default()
-        }
+        Self { refusal: Some(problem(true, place, summary, detail)), ..Self::default() }
     }
 
     fn with_drift(self, drift: String) -> Self {
-        Self {
-            drift: Some(drift),
-            ..self
-        }
+        Self { drift: Some(drift), ..self }
     }
 }
 
@@ -93,19 +78,13 @@ pub struct Wait {
 
 impl Wait {
     fn new(place: impl Into<Path>, reason: String) -> Self {
-        Self {
-            place: place.into(),
-            reason,
-        }
+        Self { place: place.into(), reason }
     }
 }
 
 impl From<Wait> for Finding {
     fn from(wait: Wait) -> Self {
-        Self {
-            waits: Some(wait),
-            ..Self::default()
-        }
+        Self { waits: Some(wait), ..Self::default() }
     }
 }
 
@@ -120,11 +99,7 @@ fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
 }
 
 fn problem(is_error: bool, place: impl Into<Path>, summary: &str, detail: String) -> Problem {
-    let new = if is_error {
-        Problem::error
-    } else {
-        Problem::warning
-    };
+    let new = if is_error { Problem::error } else { Problem::warning };
     new(summary, detail).at(place)
 }
 
@@ -151,11 +126,7 @@ fn schematic(desired: &Desired, observed: &Observed) -> Option<Finding> {
     let Source::Factory { url, id, .. } = &desired.source else {
         return None;
     };
-    let Recorded {
-        schematic,
-        schematic_factory,
-        ..
-    } = &observed.recorded;
+    let Recorded { schematic, schematic_factory, .. } = &observed.recorded;
     let recorded_factory = schematic_factory.as_deref();
     let was_registered = schematic.as_deref() == Some(id.as_str())
         && recorded_factory.is_none_or(|factory| factory == url.as_str());
@@ -165,10 +136,7 @@ fn schematic(desired: &Desired, observed: &Observed) -> Option<Finding> {
     });
     match observed.schematic(url, id) {
         Some(Fact::Unknown(reason)) => {
-            let sentence = format!(
-                "the Image Factory {} is unreachable: {reason}",
-                url.as_str()
-            );
+            let sentence = format!("the Image Factory {} is unreachable: {reason}", url.as_str());
             Some(if was_registered {
                 Finding::outage(sentence)
             } else {

@@ -16,12 +16,8 @@ use crate::{
 pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding> {
     let place = desired.artifact.as_ref()?;
     let content = desired.content();
-    let publish = |replaces| {
-        Finding::step(Step::PublishArtifact {
-            place: place.clone(),
-            replaces,
-        })
-    };
+    let publish =
+        |replaces| Finding::step(Step::PublishArtifact { place: place.clone(), replaces });
     let refuse = |digest: &str| {
         Finding::error(
             Config::ARTIFACT_REPOSITORY,
@@ -46,17 +42,9 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
 pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Finding> {
     let expected = desired.installer.as_ref()?;
     let content = desired.installer_content()?;
-    let Installer {
-        place,
-        overwrite_tag,
-        ..
-    } = expected;
+    let Installer { place, overwrite_tag, .. } = expected;
     let write = |replaces| match desired.factory_installer() {
-        Some(from) => Finding::step(Step::CopyInstaller {
-            from,
-            place: place.clone(),
-            replaces,
-        }),
+        Some(from) => Finding::step(Step::CopyInstaller { from, place: place.clone(), replaces }),
         None => push(expected, observed, &content, replaces),
     };
     let refuse = |digest: &str| {
@@ -65,8 +53,8 @@ pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Findin
             "Tag points to a different image",
             format!(
                 "{place} points to a different installer, {digest}. Overwriting the tag would \
-                 change what nodes install from it. Choose another tag (the default includes \
-                 the image ID), or set overwrite_tag = true."
+                 change what nodes install from it. Choose another tag (the default includes the \
+                 image ID), or set overwrite_tag = true."
             ),
         )
     };
@@ -112,14 +100,8 @@ fn push(expected: &Installer, observed: &Observed, content: &str, replaces: bool
             platform: expected.platform.clone(),
         });
     }
-    steps.push(Step::PushInstaller {
-        place: expected.place.clone(),
-        replaces,
-    });
-    Finding {
-        steps,
-        ..Finding::default()
-    }
+    steps.push(Step::PushInstaller { place: expected.place.clone(), replaces });
+    Finding { steps, ..Finding::default() }
 }
 
 /// Rejects a tag that holds a different build of the same image, because a pull would return
@@ -130,8 +112,8 @@ fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> F
         "Tag points to a different build of the image",
         format!(
             "{place} points to {}, a build of the same image with SHA-256 {}, but this resource \
-             has {}. To use the registry's build everywhere, apply with -replace=ADDRESS. To \
-             keep this build, delete the tag from the registry or use another repository.",
+             has {}. To use the registry's build everywhere, apply with -replace=ADDRESS. To keep \
+             this build, delete the tag from the registry or use another repository.",
             actual.digest,
             actual.sha256.as_deref().unwrap_or_default(),
             bytes.map(|bytes| &*bytes.sha256).unwrap_or_default()
@@ -177,10 +159,7 @@ fn tag(
         if !exists(digest) {
             return write(actual.is_some());
         }
-        Finding::step(Step::RestoreTag {
-            place: place.clone(),
-            digest: digest.to_owned(),
-        })
+        Finding::step(Step::RestoreTag { place: place.clone(), digest: digest.to_owned() })
     };
     match (actual, same) {
         (Some(actual), Some(same)) if actual.digest == same.digest => None,
@@ -190,7 +169,8 @@ fn tag(
                 actual.digest, same.digest
             );
             let finding = if !exists(&same.digest) && actual.content.as_deref() == Some(content) {
-                // The recorded manifest was deleted and another run has rebuilt the image, so reuse that build.
+                // The recorded manifest was deleted and another run has rebuilt the image, so reuse
+                // that build.
                 adopt(place, actual)
             } else if same.is_owned || overwrites {
                 restore(&same.digest)
@@ -218,8 +198,5 @@ fn tag(
 }
 
 fn adopt(place: &Tagged, actual: &ObservedTag) -> Finding {
-    Finding::step(Step::AdoptTag {
-        place: place.clone(),
-        digest: actual.digest.clone(),
-    })
+    Finding::step(Step::AdoptTag { place: place.clone(), digest: actual.digest.clone() })
 }

@@ -26,8 +26,8 @@ pub(crate) fn layout_error(image: &str) -> Option<String> {
         && !path.contains([':', ',', '\0'])
         && !path.split('/').any(|part| part == "..");
     (!is_plain).then(|| {
-        "The oci: prefix must be followed by the absolute path of a directory on the build \
-         host, without \"..\", colons or commas."
+        "The oci: prefix must be followed by the absolute path of a directory on the build host, \
+         without \"..\", colons or commas."
             .to_owned()
     })
 }
@@ -91,19 +91,15 @@ impl ImagerInputs {
         };
         set("baseInstaller", asset("base-installer"));
         set("overlayInstaller", asset("overlay"));
-        set(
-            "systemExtensions",
-            (!extensions.is_empty()).then(|| json!(extensions)),
-        );
+        set("systemExtensions", (!extensions.is_empty()).then(|| json!(extensions)));
         let mut customization = Map::new();
         if self.passes_kernel_args(output) && !self.kernel_args.is_empty() {
             customization.insert("extraKernelArgs".to_owned(), json!(self.kernel_args));
         }
         if output != ImagerOutput::Installer && !self.meta.is_empty() {
             let meta = self.meta.iter();
-            let meta: Vec<Value> = meta
-                .map(|(key, value)| json!({"key": key, "value": value}))
-                .collect();
+            let meta: Vec<Value> =
+                meta.map(|(key, value)| json!({"key": key, "value": value})).collect();
             customization.insert("metaContents".to_owned(), json!(meta));
         }
         let mut profile = json!({
@@ -114,11 +110,8 @@ impl ImagerInputs {
             "input": input,
         });
         if let (Some(overlay), Some(image)) = (&self.overlay, asset("overlay")) {
-            let options: Map<String, Value> = overlay
-                .options
-                .iter()
-                .map(|(name, value)| (name.clone(), json!(value)))
-                .collect();
+            let options: Map<String, Value> =
+                overlay.options.iter().map(|(name, value)| (name.clone(), json!(value))).collect();
             profile["overlay"] = json!({"name": overlay.name, "image": image});
             if !options.is_empty() {
                 profile["overlay"]["options"] = Value::Object(options);

@@ -59,15 +59,9 @@ fn builds_flags_for_each_output() {
 #[test]
 fn only_disk_images_before_1_13_need_privileges() {
     for (version, expected) in [("v1.11.5", true), ("v1.12.11", true), ("v1.13.0", false)] {
-        let inputs = ImagerInputs {
-            version: TalosVersion::parse(version).expect("a version"),
-            ..inputs()
-        };
-        assert_eq!(
-            inputs.needs_privileges(ImagerOutput::Disk),
-            expected,
-            "{version}"
-        );
+        let inputs =
+            ImagerInputs { version: TalosVersion::parse(version).expect("a version"), ..inputs() };
+        assert_eq!(inputs.needs_privileges(ImagerOutput::Disk), expected, "{version}");
         assert!(!inputs.needs_privileges(ImagerOutput::Iso));
         assert!(!inputs.needs_privileges(ImagerOutput::Installer));
     }
@@ -77,10 +71,7 @@ fn only_disk_images_before_1_13_need_privileges() {
 fn a_platform_without_a_raw_profile_extends_metal() {
     for (platform, profile) in [("gcp", "metal"), ("equinixMetal", "metal"), ("aws", "aws")] {
         let arguments = inputs().arguments(ImagerOutput::Disk, platform, false);
-        assert_eq!(
-            arguments[..5],
-            [profile, "--arch", "amd64", "--platform", platform]
-        );
+        assert_eq!(arguments[..5], [profile, "--arch", "amd64", "--platform", platform]);
     }
 }
 
@@ -109,10 +100,7 @@ fn an_installer_before_1_10_has_no_kernel_arguments() {
 
 #[test]
 fn secure_boot_uses_separate_profiles() {
-    let secure = ImagerInputs {
-        secure_boot: true,
-        ..inputs()
-    };
+    let secure = ImagerInputs { secure_boot: true, ..inputs() };
     check(
         &secure,
         ImagerOutput::Disk,
@@ -159,9 +147,7 @@ fn every_input_is_part_of_the_id() {
 #[test]
 fn oci_layouts_are_passed_in_a_profile() {
     let mut inputs = inputs();
-    inputs
-        .extension_images
-        .push("oci:/srv/layouts/frr".to_owned());
+    inputs.extension_images.push("oci:/srv/layouts/frr".to_owned());
     inputs.base_installer = "oci:/srv/layouts/installer-base".to_owned();
     inputs.overlay = Some(ImagerOverlay {
         image: "ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0".to_owned(),
@@ -170,11 +156,8 @@ fn oci_layouts_are_passed_in_a_profile() {
     });
     let check = |output, expected: Expect| {
         let run = inputs.run(output, "metal");
-        let layouts: Vec<String> = run
-            .layouts
-            .iter()
-            .map(|layout| format!("{}: {}", layout.name, layout.path))
-            .collect();
+        let layouts: Vec<String> =
+            run.layouts.iter().map(|layout| format!("{}: {}", layout.name, layout.path)).collect();
         let text = [run.arguments, layouts, vec![run.input]].concat();
         expected.assert_eq(&text.join("\n"));
     };

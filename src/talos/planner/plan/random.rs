@@ -14,10 +14,8 @@ struct Rng(u64);
 
 impl Rng {
     fn below(&mut self, end: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
+        self.0 =
+            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % end
     }
 
@@ -34,10 +32,9 @@ fn random_config(rng: &mut Rng) -> Config {
     config.common.overwrite = rng.once_in(2).into();
     config.common.keep_previous = rng.once_in(4).into();
     config.common.proxmox = Attr::Null;
-    for (storage, nodes) in [
-        ("resources", vec!["pve01", "pve02"]),
-        ("local", vec!["pve03", "pve04"]),
-    ] {
+    for (storage, nodes) in
+        [("resources", vec!["pve01", "pve02"]), ("local", vec!["pve03", "pve04"])]
+    {
         if !rng.once_in(4) {
             let mut block = proxmox(storage, &nodes);
             if rng.once_in(3) {
@@ -50,9 +47,8 @@ fn random_config(rng: &mut Rng) -> Config {
         }
     }
     let has_image = !is_imager || !rng.once_in(8);
-    config.common.local_file = (has_image && rng.once_in(2))
-        .then(|| format!("/srv/{}.iso", rng.below(2)))
-        .into();
+    config.common.local_file =
+        (has_image && rng.once_in(2)).then(|| format!("/srv/{}.iso", rng.below(2))).into();
     let needs_registry =
         is_imager && config.common.proxmox.is_null() && config.common.local_file.is_null();
     let is_registered = has_image && (needs_registry || !rng.once_in(3));
@@ -74,10 +70,7 @@ fn random_config(rng: &mut Rng) -> Config {
 }
 
 fn inject_fault(rng: &mut Rng, world: &mut World, desired: &Desired) {
-    let other = ObservedTag {
-        digest: "sha256:other".to_owned(),
-        ..ObservedTag::default()
-    };
+    let other = ObservedTag { digest: "sha256:other".to_owned(), ..ObservedTag::default() };
     match rng.below(13) {
         0 => world.schematics.clear(),
         1 => world.files.clear(),
@@ -94,10 +87,7 @@ fn inject_fault(rng: &mut Rng, world: &mut World, desired: &Desired) {
         }
         6 => {
             let key = world.key("local", "pve03", &desired.volume());
-            let file = File {
-                size: 5,
-                sha256: "other".to_owned(),
-            };
+            let file = File { size: 5, sha256: "other".to_owned() };
             world.files.entry(key).or_insert(file);
         }
         // An interrupted apply: its effects remain, but its record is lost, and sometimes its
@@ -117,9 +107,7 @@ fn inject_fault(rng: &mut Rng, world: &mut World, desired: &Desired) {
         8 => world.rebuilds += 1,
         9 => world.local.clear(),
         10 => {
-            world
-                .local
-                .insert("/srv/0.iso".to_owned(), bytes("another file"));
+            world.local.insert("/srv/0.iso".to_owned(), bytes("another file"));
         }
         _ => {}
     }
@@ -146,11 +134,7 @@ fn assert_one_build(seed: u64, desired: &Desired, world: &World) {
             assert_eq!(file.sha256, bytes.sha256, "seed {seed}: {key:?}");
         }
     }
-    if let Some(file) = desired
-        .local_file
-        .as_ref()
-        .and_then(|path| world.local.get(path))
-    {
+    if let Some(file) = desired.local_file.as_ref().and_then(|path| world.local.get(path)) {
         assert_eq!(*file, bytes, "seed {seed}");
     }
     if let Some(place) = &desired.artifact {

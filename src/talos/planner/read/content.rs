@@ -20,19 +20,15 @@ use crate::{
 pub struct FactoryInputs {
     /// The factory URL from the provider block.
     pub default_url: Option<String>,
-    /// The schematic ID that the factory returned. A factory with accounts assigns a different ID than the one computed
-    /// locally.
+    /// The schematic ID that the factory returned. A factory with accounts assigns a different ID
+    /// than the one computed locally.
     pub server_id: Option<String>,
 }
 
 pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Variant> {
     let version = TalosVersion::parse(&config.talos_version.or_default())
         .map_err(|error| {
-            problems.error(
-                Config::TALOS_VERSION,
-                "Invalid version",
-                format!("{error}."),
-            );
+            problems.error(Config::TALOS_VERSION, "Invalid version", format!("{error}."));
         })
         .ok();
     let platforms = PLATFORMS.map(|known| known.name);
@@ -69,10 +65,7 @@ pub(super) fn factory(
     problems: &mut Problems,
 ) -> Option<Source> {
     for (attribute, is_set) in [
-        (
-            Config::EXTENSION_IMAGES,
-            !config.extension_images.to_vec().is_empty(),
-        ),
+        (Config::EXTENSION_IMAGES, !config.extension_images.to_vec().is_empty()),
         (Config::BUILDER, !config.builder.is_null()),
     ] {
         if is_set {
@@ -84,11 +77,8 @@ pub(super) fn factory(
             );
         }
     }
-    let text = config
-        .factory_url
-        .as_deref()
-        .or(inputs.default_url.as_deref())
-        .unwrap_or(PUBLIC_FACTORY);
+    let text =
+        config.factory_url.as_deref().or(inputs.default_url.as_deref()).unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(text);
     if url.is_none() {
         // The URL may contain a password.
@@ -97,8 +87,8 @@ pub(super) fn factory(
             Config::FACTORY_URL,
             "Invalid URL",
             format!(
-                "\"{shown}\" must consist of only a scheme and a host, such as \
-                 {PUBLIC_FACTORY}. Set credentials in the provider's factory block."
+                "\"{shown}\" must consist of only a scheme and a host, such as {PUBLIC_FACTORY}. \
+                 Set credentials in the provider's factory block."
             ),
         );
     }
@@ -106,16 +96,9 @@ pub(super) fn factory(
         Some(yaml) => raw_schematic(config, yaml, problems),
         None => written_schematic(config, problems),
     }?;
-    let id = inputs
-        .server_id
-        .as_deref()
-        .and_then(SchematicId::parse)
-        .unwrap_or_else(|| schematic.id());
-    Some(Source::Factory {
-        url: url?,
-        schematic,
-        id,
-    })
+    let id =
+        inputs.server_id.as_deref().and_then(SchematicId::parse).unwrap_or_else(|| schematic.id());
+    Some(Source::Factory { url: url?, schematic, id })
 }
 
 fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option<Schematic> {
@@ -132,7 +115,7 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
                 format!("{attribute} conflicts with schematic"),
                 format!(
                     "The schematic defines the entire image. Move {attribute} into the schematic, \
-                 or remove one of the two."
+                     or remove one of the two."
                 ),
             );
         }
@@ -141,11 +124,7 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
         Ok(schematic) => Some(schematic),
         Err(error) => {
             for fault in error.0 {
-                let end = if fault.message.ends_with('?') {
-                    ""
-                } else {
-                    "."
-                };
+                let end = if fault.message.ends_with('?') { "" } else { "." };
                 let detail = format!("{fault}{end}");
                 problems.error(Config::SCHEMATIC, "Invalid schematic", detail);
             }
@@ -162,9 +141,8 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
                 Config::EXTENSIONS.index(index),
                 "Invalid extension name",
                 format!(
-                    "\"{name}\" is not an extension name such as siderolabs/qemu-guest-agent. \
-                     To use a container image, set mode = \"imager\" and list it in \
-                     extension_images."
+                    "\"{name}\" is not an extension name such as siderolabs/qemu-guest-agent. To \
+                     use a container image, set mode = \"imager\" and list it in extension_images."
                 ),
             );
         }
@@ -182,10 +160,9 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
     kernel_args(config, problems);
     let meta = meta(config, problems);
     let overlay = config.overlay.known().map(|overlay| {
-        for (member, text) in [
-            (OverlayConfig::IMAGE, &overlay.image),
-            (OverlayConfig::NAME, &overlay.name),
-        ] {
+        for (member, text) in
+            [(OverlayConfig::IMAGE, &overlay.image), (OverlayConfig::NAME, &overlay.name)]
+        {
             if text.or_default().is_empty() {
                 problems.error(
                     Config::OVERLAY.member(member),
@@ -208,10 +185,7 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
     Some(Schematic {
         overlay: overlay.unwrap_or_default(),
         kernel_args: config.kernel_args.to_vec(),
-        meta: meta?
-            .into_iter()
-            .map(|(key, value)| Meta { key, value })
-            .collect(),
+        meta: meta?.into_iter().map(|(key, value)| Meta { key, value }).collect(),
         extensions,
         bootloader: bootloader(config, problems)?,
         ..Schematic::default()
@@ -222,14 +196,9 @@ fn bootloader(config: &Config, problems: &mut Problems) -> Option<Bootloader> {
     let Some(text) = config.bootloader.as_deref() else {
         return Some(Bootloader::Automatic);
     };
-    let known: Vec<&str> = Bootloader::ALL[1..]
-        .iter()
-        .map(|known| known.as_str())
-        .collect();
+    let known: Vec<&str> = Bootloader::ALL[1..].iter().map(|known| known.as_str()).collect();
     let found = one_of(Config::BOOTLOADER, text, &known, problems)?;
-    Bootloader::ALL
-        .into_iter()
-        .find(|known| known.as_str() == found)
+    Bootloader::ALL.into_iter().find(|known| known.as_str() == found)
 }
 
 pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
@@ -238,8 +207,8 @@ pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
             problems.error(
                 Config::KERNEL_ARGS.index(index),
                 "Invalid kernel argument",
-                "A kernel argument must not be empty or contain whitespace. Use one list \
-                 element for each argument.",
+                "A kernel argument must not be empty or contain whitespace. Use one list element \
+                 for each argument.",
             );
         }
     }

@@ -16,9 +16,11 @@ use crate::{
 };
 
 impl Desired {
-    /// Validates the configuration of a copy. Returns `None` if it is not known well enough, or if `problems` has errors.
+    /// Validates the configuration of a copy. Returns `None` if it is not known well enough, or if
+    /// `problems` has errors.
     pub fn read_copy(config: &CopyConfig, problems: &mut Problems) -> Option<Self> {
-        // Attributes of the source that are unknown until its apply do not affect the desired state.
+        // Attributes of the source that are unknown until its apply do not affect the desired
+        // state.
         let id = config.source.member(|source| &source.artifact_id);
         if id.is_unknown() || !config.unknown_inputs().is_empty() {
             return None;
@@ -44,12 +46,8 @@ impl Desired {
             .unwrap_or_default(),
             secure_boot: false,
         };
-        let format = parse_enum(
-            Handle::FORMAT,
-            &source.format.or_default(),
-            Format::parse,
-            problems,
-        );
+        let format =
+            parse_enum(Handle::FORMAT, &source.format.or_default(), Format::parse, problems);
         let is_none = format == Some(Format::None);
         let format = format.unwrap_or(Format::None);
         if is_none {
@@ -86,8 +84,8 @@ impl Desired {
             problems.error(
                 CopyConfig::SOURCE,
                 "The source has no location",
-                "The source has no url, oci or path. Set artifact_repository or local_file on \
-                 the talos_artifact that builds it.",
+                "The source has no url, oci or path. Set artifact_repository or local_file on the \
+                 talos_artifact that builds it.",
             );
         }
         (!problems.has_errors()).then_some(desired)
@@ -123,11 +121,7 @@ fn members(source: &Handle, problems: &mut Problems) {
     if let Some(sha256) = source.sha256.known()
         && !reference::is_digest(&format!("sha256:{sha256}"))
     {
-        wrong(
-            Handle::SHA256,
-            sha256,
-            "It must be 64 lowercase hexadecimal digits.",
-        );
+        wrong(Handle::SHA256, sha256, "It must be 64 lowercase hexadecimal digits.");
     }
     if source.size_bytes.known() == Some(&0) {
         wrong(Handle::SIZE_BYTES, "0", "It must be greater than 0.");
@@ -135,9 +129,7 @@ fn members(source: &Handle, problems: &mut Problems) {
 }
 
 fn is_url(text: &str) -> bool {
-    let rest = text
-        .strip_prefix("https://")
-        .or_else(|| text.strip_prefix("http://"));
+    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     let host = rest.and_then(|rest| rest.split('/').next());
     let has_host = host.is_some_and(|host| {
         host.starts_with(|letter: char| letter.is_ascii_alphanumeric() || letter == '[')

@@ -57,16 +57,10 @@ pub(super) fn installer(
         );
         return None;
     }
-    let tag = config
-        .tag
-        .cloned()
-        .unwrap_or_else(|| reference::default_tag(variant, platform, short));
+    let tag =
+        config.tag.cloned().unwrap_or_else(|| reference::default_tag(variant, platform, short));
     if let Some(fault) = reference::tag_error(&tag) {
-        problems.error(
-            Config::INSTALLER.member(InstallerConfig::TAG),
-            "Invalid tag",
-            fault,
-        );
+        problems.error(Config::INSTALLER.member(InstallerConfig::TAG), "Invalid tag", fault);
     }
     Some(Installer {
         place: Tagged { repository, tag },
@@ -96,8 +90,8 @@ pub(super) fn targets(
             problems.error(
                 at(ProxmoxConfig::NODES),
                 "No nodes listed",
-                "List the nodes that use the image, even for a shared storage. Each node gets \
-                 an entry in talos_image_file_ids.",
+                "List the nodes that use the image, even for a shared storage. Each node gets an \
+                 entry in talos_image_file_ids.",
             );
         }
         for node in config.nodes.elements() {
@@ -107,7 +101,7 @@ pub(super) fn targets(
                     "Invalid node",
                     format!(
                         "\"{node}\" is not a valid node name. Use the name without a domain, such \
-                     as pve01."
+                         as pve01."
                     ),
                 );
             }
@@ -137,11 +131,7 @@ pub(super) fn targets(
                 Transfer::Upload
             }
         };
-        targets.push(Target {
-            storage,
-            nodes: config.nodes.to_vec(),
-            transfer,
-        });
+        targets.push(Target { storage, nodes: config.nodes.to_vec(), transfer });
     }
     let is_new = |problem: &model::Problem| problem.is_error();
     (!problems.0[before..].iter().any(is_new)).then_some(targets)
@@ -177,8 +167,8 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
             problems.error(
                 ProxmoxConfig::path(index, ProxmoxConfig::TRANSFER),
                 "No URL to download from",
-                "A node can download only images from an Image Factory. Remove transfer to \
-                 upload the image instead.",
+                "A node can download only images from an Image Factory. Remove transfer to upload \
+                 the image instead.",
             );
         }
         if desired.format == Format::Raw {
@@ -205,8 +195,9 @@ fn local_file(path: &str, problems: &mut Problems) {
             Common::LOCAL_FILE,
             "The path is relative",
             format!(
-                "{path} is resolved in the working directory, which Terragrunt deletes with its cache, and ~ is not \
-                 expanded. Use an absolute path: see abspath() and pathexpand()."
+                "{path} is resolved in the working directory, which Terragrunt deletes with its \
+                 cache, and ~ is not expanded. Use an absolute path: see abspath() and \
+                 pathexpand()."
             ),
         );
     }
@@ -234,8 +225,8 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
         problems.error(
             Config::ARTIFACT_REPOSITORY,
             "The image has no destination",
-            "The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or \
-             set image_format = \"none\" to build only an installer.",
+            "The build host does not keep what it builds. Set artifact_repository, local_file or \
+             a proxmox block, or set image_format = \"none\" to build only an installer.",
         );
     }
     if !desired.has_image() && desired.installer.is_none() {

@@ -15,10 +15,8 @@ pub(super) fn imager(
     problems: &mut Problems,
 ) -> Option<ImagerInputs> {
     reject_factory_settings(config, problems);
-    let Some(builder) = config
-        .builder
-        .known()
-        .filter(|builder| !builder.host.or_default().is_empty())
+    let Some(builder) =
+        config.builder.known().filter(|builder| !builder.host.or_default().is_empty())
     else {
         problems.error(
             Config::BUILDER,
@@ -35,10 +33,7 @@ pub(super) fn imager(
         platform: variant.platform.clone(),
         architecture: variant.architecture,
         secure_boot: variant.secure_boot,
-        imager: builder
-            .imager
-            .cloned()
-            .unwrap_or_else(|| default_imager(&version)),
+        imager: builder.imager.cloned().unwrap_or_else(|| default_imager(&version)),
         base_installer: builder
             .base_installer
             .cloned()
@@ -46,10 +41,7 @@ pub(super) fn imager(
         extension_images: config.extension_images.to_vec(),
         kernel_args: config.kernel_args.to_vec(),
         meta: meta(config, problems)?,
-        overlay: config
-            .overlay
-            .known()
-            .map(|overlay| imager_overlay(overlay, problems)),
+        overlay: config.overlay.known().map(|overlay| imager_overlay(overlay, problems)),
         version,
     })
 }
@@ -85,8 +77,8 @@ fn reject_factory_settings(config: &Config, problems: &mut Problems) {
         problems.error(
             Config::SECURE_BOOT,
             "Secure Boot requires mode \"factory\"",
-            "This resource cannot pass signing keys to the imager. Set mode = \"factory\" to \
-             have the image signed with the factory's keys.",
+            "This resource cannot pass signing keys to the imager. Set mode = \"factory\" to have \
+             the image signed with the factory's keys.",
         );
     }
 }
@@ -101,20 +93,13 @@ fn check_images(config: &Config, builder: &BuilderConfig, problems: &mut Problem
     for (index, image) in config.extension_images.elements().enumerate() {
         check(Config::EXTENSION_IMAGES.index(index), image, input_error);
     }
-    // The container engine runs the imager from its own image store, so the imager cannot be a layout.
+    // The container engine runs the imager from its own image store, so the imager cannot be a
+    // layout.
     if let Some(image) = builder.imager.known() {
-        check(
-            Config::BUILDER.member(BuilderConfig::IMAGER),
-            image,
-            reference::image_error,
-        );
+        check(Config::BUILDER.member(BuilderConfig::IMAGER), image, reference::image_error);
     }
     if let Some(image) = builder.base_installer.known() {
-        check(
-            Config::BUILDER.member(BuilderConfig::BASE_INSTALLER),
-            image,
-            input_error,
-        );
+        check(Config::BUILDER.member(BuilderConfig::BASE_INSTALLER), image, input_error);
     }
 }
 
@@ -127,15 +112,12 @@ fn input_error(image: &str) -> Option<String> {
     }
 }
 
-/// Converts the overlay to imager flags. The imager reads a value that starts with `@` as a file name.
+/// Converts the overlay to imager flags. The imager reads a value that starts with `@` as a file
+/// name.
 fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOverlay {
     let image = overlay.image.or_default();
     if let Some(fault) = input_error(&image) {
-        problems.error(
-            Config::OVERLAY.member(OverlayConfig::IMAGE),
-            "Invalid image",
-            fault,
-        );
+        problems.error(Config::OVERLAY.member(OverlayConfig::IMAGE), "Invalid image", fault);
     }
     let mut options = Vec::new();
     for (name, text) in overlay.options.to_map() {
@@ -144,17 +126,13 @@ fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOve
                 Config::OVERLAY.member(OverlayConfig::OPTIONS),
                 "Invalid overlay option",
                 format!(
-                    "Option {name} must be a single string, and neither its name nor its value may \
-                     start with \"@\"."
+                    "Option {name} must be a single string, and neither its name nor its value \
+                     may start with \"@\"."
                 ),
             );
         } else {
             options.push((name, text));
         }
     }
-    ImagerOverlay {
-        image,
-        name: overlay.name.or_default(),
-        options,
-    }
+    ImagerOverlay { image, name: overlay.name.or_default(), options }
 }

@@ -23,7 +23,8 @@ use model::{AttributeName, Model, Problems};
 use planning::config::suggestion::nearest;
 
 impl Desired {
-    /// Validates the configuration of an artifact. Returns `None` if it is not fully known, or if `problems` has errors.
+    /// Validates the configuration of an artifact. Returns `None` if it is not fully known, or if
+    /// `problems` has errors.
     pub fn read(config: &Config, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Self> {
         if !config.unknown_inputs().is_empty() {
             return None;
@@ -58,25 +59,18 @@ impl Desired {
             None => None,
             Some(config) => Some(installer(config, &variant, &short, problems)?),
         };
-        let artifact = config
-            .artifact_repository
-            .as_deref()
-            .and_then(|repository| {
-                if let Some(fault) = reference::repository_error(repository) {
-                    problems.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
-                }
-                let id = source.as_ref()?.id();
-                Some(Tagged {
-                    repository: repository.to_owned(),
-                    tag: reference::artifact_tag(&variant, &id, format),
-                })
-            });
+        let artifact = config.artifact_repository.as_deref().and_then(|repository| {
+            if let Some(fault) = reference::repository_error(repository) {
+                problems.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
+            }
+            let id = source.as_ref()?.id();
+            Some(Tagged {
+                repository: repository.to_owned(),
+                tag: reference::artifact_tag(&variant, &id, format),
+            })
+        });
         let desired = Self {
-            file_name: if format == Format::None {
-                String::new()
-            } else {
-                file_name
-            },
+            file_name: if format == Format::None { String::new() } else { file_name },
             variant,
             kubernetes,
             source: source?,
@@ -118,11 +112,7 @@ fn one_of<'a>(
 fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text?)
         .map_err(|error| {
-            problems.error(
-                Config::KUBERNETES_VERSION,
-                "Invalid version",
-                format!("{error}."),
-            );
+            problems.error(Config::KUBERNETES_VERSION, "Invalid version", format!("{error}."));
         })
         .ok()
 }

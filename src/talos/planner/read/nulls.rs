@@ -42,9 +42,5 @@ fn check_map(path: &Path, map: &Map<String>, problems: &mut Problems) {
 }
 
 fn reject(path: Path, problems: &mut Problems) {
-    problems.error(
-        path,
-        "Null element not allowed",
-        "Set a value, or remove the element.",
-    );
+    problems.error(path, "Null element not allowed", "Set a value, or remove the element.");
 }

@@ -59,19 +59,10 @@ fn installer_name_includes_the_platform_since_1_10() {
 #[test]
 fn default_tags_distinguish_installers() {
     let plain = variant("v1.11.5", "nocloud", false);
-    assert_eq!(
-        default_tag(&plain, "nocloud", "37656798"),
-        "v1.11.5-37656798"
-    );
-    assert_eq!(
-        default_tag(&plain, "metal", "37656798"),
-        "v1.11.5-37656798-metal"
-    );
+    assert_eq!(default_tag(&plain, "nocloud", "37656798"), "v1.11.5-37656798");
+    assert_eq!(default_tag(&plain, "metal", "37656798"), "v1.11.5-37656798-metal");
     let secure = variant("v1.11.5", "metal", true);
-    assert_eq!(
-        default_tag(&secure, "metal", "37656798"),
-        "v1.11.5-37656798-secureboot"
-    );
+    assert_eq!(default_tag(&secure, "metal", "37656798"), "v1.11.5-37656798-secureboot");
     assert_eq!(
         artifact_tag(&plain, ID, Format::Iso),
         "v1.11.5-nocloud-amd64-iso-376567988ad370138ad8b2698212367b"
@@ -108,10 +99,7 @@ fn validates_tags_repositories_and_images() {
         assert_eq!(repository_error(repository).is_none(), good, "{repository}");
     }
     for (image, good) in [
-        (
-            "registry.example.org/infra/talos-frr-extension:v1.0.18",
-            true,
-        ),
+        ("registry.example.org/infra/talos-frr-extension:v1.0.18", true),
         ("127.0.0.1:5000/x:v1", true),
         ("127.0.0.1:5000/x", false),
         ("ghcr.io/x", false),

@@ -134,11 +134,7 @@ pub struct ParseError {
 
 impl fmt::Display for ParseError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            line,
-            column,
-            message,
-        } = self;
+        let Self { line, column, message } = self;
         write!(formatter, "line {line}, column {column}: {message}")
     }
 }
@@ -235,10 +231,7 @@ impl Schematic {
             secure_boot.push(("enrollKeys", Tree::text(keys.as_str())));
         }
         if self.well_known_certificates {
-            secure_boot.push((
-                "includeWellKnownCertificates",
-                Tree::Plain("true".to_owned()),
-            ));
+            secure_boot.push(("includeWellKnownCertificates", Tree::Plain("true".to_owned())));
         }
         if !secure_boot.is_empty() {
             fields.push(("secureboot", Tree::map(secure_boot)));
@@ -253,10 +246,7 @@ impl Schematic {
 
 impl Overlay {
     fn tree(&self) -> Tree {
-        let mut fields = vec![
-            ("image", Tree::text(&self.image)),
-            ("name", Tree::text(&self.name)),
-        ];
+        let mut fields = vec![("image", Tree::text(&self.image)), ("name", Tree::text(&self.name))];
         if !self.options.is_empty() {
             let options = self.options.iter();
             let options = options.map(|(name, value)| (Value::Text(name.clone()), value.clone()));

@@ -59,10 +59,9 @@ impl Node {
         1 + match &self.kind {
             Kind::Scalar { .. } => 0,
             Kind::List(items) => items.iter().map(Self::count).sum(),
-            Kind::Map(entries) => entries
-                .iter()
-                .map(|(key, value)| key.count() + value.count())
-                .sum(),
+            Kind::Map(entries) => {
+                entries.iter().map(|(key, value)| key.count() + value.count()).sum()
+            }
         }
     }
 
@@ -70,10 +69,9 @@ impl Node {
         match &self.kind {
             Kind::Scalar { text, .. } => text.len(),
             Kind::List(items) => items.iter().map(Self::scalar_bytes).sum(),
-            Kind::Map(entries) => entries
-                .iter()
-                .map(|(key, value)| key.scalar_bytes() + value.scalar_bytes())
-                .sum(),
+            Kind::Map(entries) => {
+                entries.iter().map(|(key, value)| key.scalar_bytes() + value.scalar_bytes()).sum()
+            }
         }
     }
 }
@@ -82,27 +80,21 @@ impl Position {
     fn check_limit(self, found: usize, limit: usize, unit: &str) -> Result<(), ParseError> {
         if found > limit {
             return Err(self.error_here(format!(
-                "the document is too large for a schematic: it reaches {found} {unit}, but the limit is {limit}"
+                "the document is too large for a schematic: it reaches {found} {unit}, but the \
+                 limit is {limit}"
             )));
         }
         Ok(())
     }
 
     pub(super) fn error_here(self, message: impl Into<String>) -> ParseError {
-        ParseError {
-            line: self.line,
-            column: self.column,
-            message: message.into(),
-        }
+        ParseError { line: self.line, column: self.column, message: message.into() }
     }
 }
 
 impl From<Marker> for Position {
     fn from(marker: Marker) -> Self {
-        Self {
-            line: marker.line().max(1),
-            column: marker.col() + 1,
-        }
+        Self { line: marker.line().max(1), column: marker.col() + 1 }
     }
 }
 
@@ -112,18 +104,16 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
         .check_limit(text.len(), MAX_BYTES, "bytes")
         .map_err(|fault| InvalidSchematic(vec![fault]))?;
     // YAML 1.1, which the factory parses, treats these as line breaks. YAML 1.2 does not.
-    if let Some((line, column)) = position(text, |char| {
-        matches!(char, '\u{85}' | '\u{2028}' | '\u{2029}')
-    }) {
+    if let Some((line, column)) =
+        position(text, |char| matches!(char, '\u{85}' | '\u{2028}' | '\u{2029}'))
+    {
         let fault = Position { line, column }.error_here(
             "unsupported Unicode line separator; write it as an escape in double quotes",
         );
         return Err(InvalidSchematic(vec![fault]));
     }
-    let first = text
-        .lines()
-        .zip(1..)
-        .find(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
+    let first =
+        text.lines().zip(1..).find(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
     if let Some((directive, line)) = first.filter(|(line, _)| line.starts_with('%')) {
         let fault = Position { line, column: 1 }.error_here(format!(
             "the directive {directive} is not allowed in a schematic; the factory parses YAML 1.1"
@@ -137,9 +127,7 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
         nodes: 0,
         scalar_bytes: 0,
     };
-    composer
-        .document()
-        .map_err(|fault| InvalidSchematic(vec![fault]))
+    composer.document().map_err(|fault| InvalidSchematic(vec![fault]))
 }
 
 fn position(text: &str, expected: impl Fn(char) -> bool) -> Option<(usize, usize)> {

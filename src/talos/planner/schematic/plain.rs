@@ -39,10 +39,8 @@ pub(super) fn resolve(text: &str) -> Plain {
 /// Whether YAML 1.1 resolves `text` to a boolean or number while YAML 1.2 does not. go-yaml quotes
 /// such strings.
 pub(super) fn is_yaml_1_1_scalar(text: &str) -> bool {
-    matches!(
-        text,
-        "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" | "<<"
-    ) || matches!(text, "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF")
+    matches!(text, "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" | "<<")
+        || matches!(text, "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF")
         || is_sexagesimal(text)
 }
 
@@ -89,20 +87,12 @@ fn integer(text: &str) -> Option<Plain> {
         _ => (false, text),
     };
     let radix = |prefix: [&str; 2], radix| {
-        prefix
-            .iter()
-            .find_map(|prefix| digits.strip_prefix(prefix))
-            .map(|digits| (digits, radix))
+        prefix.iter().find_map(|prefix| digits.strip_prefix(prefix)).map(|digits| (digits, radix))
     };
     let (digits, radix) = radix(["0x", "0X"], 16)
         .or_else(|| radix(["0o", "0O"], 8))
         .or_else(|| radix(["0b", "0B"], 2))
-        .or_else(|| {
-            digits
-                .strip_prefix('0')
-                .filter(|rest| !rest.is_empty())
-                .map(|rest| (rest, 8))
-        })
+        .or_else(|| digits.strip_prefix('0').filter(|rest| !rest.is_empty()).map(|rest| (rest, 8)))
         .unwrap_or((digits, 10));
     if digits.starts_with(['+', '-']) {
         return None;
@@ -135,10 +125,8 @@ fn is_decimal(text: &[u8]) -> bool {
     let Some(exponent) = rest.strip_prefix(b"e").or_else(|| rest.strip_prefix(b"E")) else {
         return rest.is_empty();
     };
-    let exponent = exponent
-        .strip_prefix(b"+")
-        .or_else(|| exponent.strip_prefix(b"-"))
-        .unwrap_or(exponent);
+    let exponent =
+        exponent.strip_prefix(b"+").or_else(|| exponent.strip_prefix(b"-")).unwrap_or(exponent);
     !exponent.is_empty() && count(exponent) == exponent.len()
 }
 
@@ -175,9 +163,7 @@ fn timestamp(text: &str) -> Option<String> {
     let mut reader = Reader(text);
     let year = reader.digits(4, 4)?;
     reader.literal("-")?;
-    let month = reader
-        .digits(1, 2)
-        .filter(|month| (1..=12).contains(month))?;
+    let month = reader.digits(1, 2).filter(|month| (1..=12).contains(month))?;
     reader.literal("-")?;
     let day = reader.digits(1, 2)?;
     if day == 0 || day > days(year, month) {
@@ -201,11 +187,7 @@ fn timestamp(text: &str) -> Option<String> {
     reader.literal(":")?;
     let second = reader.digits(1, 2).filter(|second| *second < 60)?;
     let fraction = reader.fraction();
-    let zone = if is_zoned {
-        reader.zone()?
-    } else {
-        "Z".to_owned()
-    };
+    let zone = if is_zoned { reader.zone()? } else { "Z".to_owned() };
     reader.0.is_empty().then(|| {
         format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")
     })
@@ -249,11 +231,7 @@ impl Reader<'_> {
         let (digits, rest) = after.split_at(found);
         self.0 = rest;
         let digits = digits[..found.min(9)].trim_end_matches('0');
-        if digits.is_empty() {
-            String::new()
-        } else {
-            format!(".{digits}")
-        }
+        if digits.is_empty() { String::new() } else { format!(".{digits}") }
     }
 
     fn zone(&mut self) -> Option<String> {

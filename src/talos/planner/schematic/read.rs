@@ -22,11 +22,7 @@ pub(super) fn read(text: &str) -> Result<Schematic, InvalidSchematic> {
     let mut reader = Reader::default();
     let mut schematic = Schematic::default();
     reader.schematic(&root, &mut schematic);
-    if reader.errors.is_empty() {
-        Ok(schematic)
-    } else {
-        Err(InvalidSchematic(reader.errors))
-    }
+    if reader.errors.is_empty() { Ok(schematic) } else { Err(InvalidSchematic(reader.errors)) }
 }
 
 const TOP: [&str; 3] = ["owner", "overlay", "customization"];
@@ -70,41 +66,31 @@ impl Reader {
     }
 
     fn customization(&mut self, node: &Node, schematic: &mut Schematic) {
-        self.fields(
-            node,
-            "customization",
-            &CUSTOMIZATION,
-            |reader, key, value| match key {
-                "embeddedMachineConfiguration" => {
-                    schematic.embedded_machine_configuration = reader.text(value);
+        self.fields(node, "customization", &CUSTOMIZATION, |reader, key, value| match key {
+            "embeddedMachineConfiguration" => {
+                schematic.embedded_machine_configuration = reader.text(value);
+            }
+            "extraKernelArgs" => schematic.kernel_args = reader.texts(value),
+            "meta" => {
+                schematic.meta = reader.list(value, Self::meta);
+            }
+            "systemExtensions" => {
+                reader.fields(value, "systemExtensions", &EXTENSIONS, |reader, _, value| {
+                    schematic.extensions = reader.texts(value);
+                });
+            }
+            "bootloader" => {
+                let text = reader.text(value);
+                if !value.is_null() {
+                    schematic.bootloader =
+                        reader.word(value, &text, &Bootloader::ALL, Bootloader::as_str);
                 }
-                "extraKernelArgs" => schematic.kernel_args = reader.texts(value),
-                "meta" => {
-                    schematic.meta = reader.list(value, Self::meta);
-                }
-                "systemExtensions" => {
-                    reader.fields(
-                        value,
-                        "systemExtensions",
-                        &EXTENSIONS,
-                        |reader, _, value| {
-                            schematic.extensions = reader.texts(value);
-                        },
-                    );
-                }
-                "bootloader" => {
-                    let text = reader.text(value);
-                    if !value.is_null() {
-                        schematic.bootloader =
-                            reader.word(value, &text, &Bootloader::ALL, Bootloader::as_str);
-                    }
-                }
-                "secureboot" => reader.secure_boot(value, schematic),
-                _ => reader.fields(value, "diskImage", &DISK_IMAGE, |reader, _, value| {
-                    schematic.sector_size = reader.number(value, u64::MAX);
-                }),
-            },
-        );
+            }
+            "secureboot" => reader.secure_boot(value, schematic),
+            _ => reader.fields(value, "diskImage", &DISK_IMAGE, |reader, _, value| {
+                schematic.sector_size = reader.number(value, u64::MAX);
+            }),
+        });
     }
 
     fn secure_boot(&mut self, node: &Node, schematic: &mut Schematic) {
@@ -116,7 +102,8 @@ impl Reader {
             let text = reader.text(value);
             if text == "if-safe" {
                 reader.errors.push(value.error_here(
-                    "if-safe is the default; remove enrollKeys so that the schematic ID is unambiguous",
+                    "if-safe is the default; remove enrollKeys so that the schematic ID is \
+                     unambiguous",
                 ));
             } else if !value.is_null() {
                 schematic.enroll_keys =
@@ -161,8 +148,7 @@ impl Reader {
                 || format!("expected one of {}", known.join(", ")),
                 |near| format!("did you mean {near}?"),
             );
-            self.errors
-                .push(key.error_here(format!("unknown field {name} in {what} ({known})")));
+            self.errors.push(key.error_here(format!("unknown field {name} in {what} ({known})")));
         }
     }
 
@@ -174,8 +160,7 @@ impl Reader {
                 .map(|node| {
                     if node.is_null() {
                         // The factory would silently drop it.
-                        self.errors
-                            .push(node.error_here("a list item must not be empty"));
+                        self.errors.push(node.error_here("a list item must not be empty"));
                     }
                     item(self, node)
                 })
@@ -224,11 +209,7 @@ impl Reader {
         if node.is_null() {
             return 0;
         }
-        if let Kind::Scalar {
-            text,
-            is_text: false,
-        } = &node.kind
-        {
+        if let Kind::Scalar { text, is_text: false } = &node.kind {
             let number = match plain::resolve(text) {
                 Plain::Int(number) => u64::try_from(number).ok(),
                 Plain::Uint(number) => Some(number),
@@ -249,10 +230,7 @@ impl Reader {
         all: &[T],
         name: impl Fn(T) -> &'static str,
     ) -> T {
-        let found = all
-            .iter()
-            .copied()
-            .find(|word| name(*word).eq_ignore_ascii_case(text));
+        let found = all.iter().copied().find(|word| name(*word).eq_ignore_ascii_case(text));
         found.unwrap_or_else(|| {
             let all: Vec<&str> = all.iter().map(|word| name(*word)).collect();
             let near = nearest(text, all.iter().copied())
@@ -276,8 +254,7 @@ impl Reader {
         let mut options = Vec::new();
         for (key, value) in entries {
             if key.is_null() {
-                self.errors
-                    .push(key.error_here("an option must have a name"));
+                self.errors.push(key.error_here("an option must have a name"));
             }
             options.push((key_text(key).to_owned(), self.value(value)));
         }
@@ -286,10 +263,7 @@ impl Reader {
 
     fn value(&mut self, node: &Node) -> Value {
         match &node.kind {
-            Kind::Scalar {
-                text,
-                is_text: true,
-            } => Value::Text(text.clone()),
+            Kind::Scalar { text, is_text: true } => Value::Text(text.clone()),
             Kind::Scalar { text, .. } => match plain::resolve(text) {
                 Plain::Null => Value::Null,
                 Plain::Bool(value) => Value::Bool(value),
@@ -321,8 +295,7 @@ impl Reader {
             Kind::List(_) => "a list".to_owned(),
             Kind::Map(_) => "a mapping".to_owned(),
         };
-        self.errors
-            .push(node.error_here(format!("{expected}, not {found}")));
+        self.errors.push(node.error_here(format!("{expected}, not {found}")));
     }
 }
 

@@ -4,10 +4,7 @@ use super::*;
 
 /// Schematics and their published IDs, from image-factory's docs and tests and the Talos docs.
 const PUBLISHED: [(&str, &str); 14] = [
-    (
-        "customization: {}",
-        "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba",
-    ),
+    ("customization: {}", "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"),
     (
         "{customization: {systemExtensions: {officialExtensions: [siderolabs/qemu-guest-agent]}}}",
         "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515",
@@ -70,12 +67,7 @@ const PUBLISHED: [(&str, &str); 14] = [
 fn matches_the_published_ids() {
     for (yaml, id) in PUBLISHED {
         let schematic = Schematic::parse(yaml).unwrap_or_else(|error| panic!("{yaml}: {error}"));
-        assert_eq!(
-            schematic.id().as_str(),
-            id,
-            "{yaml}:\n{}",
-            schematic.canonical()
-        );
+        assert_eq!(schematic.id().as_str(), id, "{yaml}:\n{}", schematic.canonical());
         let again = Schematic::parse(&schematic.canonical());
         assert_eq!(again, Ok(schematic), "{yaml}");
     }
@@ -100,11 +92,7 @@ fn is_deliberately_stricter(error: &InvalidSchematic) -> bool {
         "invalid indentation",
         "the tag !",
     ];
-    error.0.iter().all(|fault| {
-        reasons
-            .iter()
-            .any(|reason| fault.message.starts_with(reason))
-    })
+    error.0.iter().all(|fault| reasons.iter().any(|reason| fault.message.starts_with(reason)))
 }
 
 #[test]
@@ -139,15 +127,7 @@ fn agrees_with_the_factory_on_every_vector() {
 
 #[test]
 fn quotes_scalars_as_the_factory_does() {
-    let plain = [
-        "console=ttyS0,115200",
-        "-init_on_alloc",
-        "key=a:b",
-        "=",
-        "a b",
-        "v1.2",
-        "é",
-    ];
+    let plain = ["console=ttyS0,115200", "-init_on_alloc", "key=a:b", "=", "a b", "v1.2", "é"];
     let double = [
         "true",
         "yes",
@@ -169,14 +149,9 @@ fn quotes_scalars_as_the_factory_does() {
         "08",
         "a\tb",
     ];
-    let single = [
-        "*x", "&x", "!x", "%x", "@x", "{a}", "a: b", "x:", "\"dq\"", " x", "x ", "a #b",
-    ];
+    let single = ["*x", "&x", "!x", "%x", "@x", "{a}", "a: b", "x:", "\"dq\"", " x", "x ", "a #b"];
     let written = |text: &str| {
-        let schematic = Schematic {
-            kernel_args: vec![text.to_owned()],
-            ..Schematic::default()
-        };
+        let schematic = Schematic { kernel_args: vec![text.to_owned()], ..Schematic::default() };
         let canonical = schematic.canonical();
         let (_, item) = canonical.split_once("- ").expect("an item");
         item.trim_end_matches('\n').to_owned()
@@ -200,12 +175,7 @@ fn quotes_scalars_as_the_factory_does() {
 fn errors(yaml: &str) -> String {
     match Schematic::parse(yaml) {
         Ok(schematic) => panic!("{yaml} is {schematic:?}"),
-        Err(error) => error
-            .0
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join("\n"),
+        Err(error) => error.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
     }
 }
 
@@ -218,14 +188,15 @@ fn reports_every_error_with_its_position() {
         line 6, column 14: expected a string, not a list
         line 7, column 3: unknown field customExtensions in customization (did you mean systemExtensions?)
         line 8, column 15: "sdboot" is not one of none, dual-boot, sd-boot, grub (did you mean sd-boot?)"#]].assert_eq(&errors(
-        "customisation: {}\ncustomization:\n  extraKernelArg: [a]\n  meta:\n    - key: 300\n      value: [a]\n  \
-         customExtensions: []\n  bootloader: sdboot\n",
+        "customisation: {}\ncustomization:\n  extraKernelArg: [a]\n  meta:\n    - key: 300\n      \
+         value: [a]\n  customExtensions: []\n  bootloader: sdboot\n",
     ));
     for (yaml, expected) in [
         (
             "",
             expect![
-                "line 1, column 1: the document is empty; for an empty schematic, write customization: {}"
+                "line 1, column 1: the document is empty; for an empty schematic, write \
+                 customization: {}"
             ],
         ),
         (
@@ -245,7 +216,8 @@ fn reports_every_error_with_its_position() {
         (
             "customization: {secureboot: {enrollKeys: if-safe}}",
             expect![
-                "line 1, column 42: if-safe is the default; remove enrollKeys so that the schematic ID is unambiguous"
+                "line 1, column 42: if-safe is the default; remove enrollKeys so that the \
+                 schematic ID is unambiguous"
             ],
         ),
         (
@@ -255,7 +227,8 @@ fn reports_every_error_with_its_position() {
         (
             "customization: {extraKernelArgs: [\"a\u{2028}b\"]}",
             expect![
-                "line 1, column 37: unsupported Unicode line separator; write it as an escape in double quotes"
+                "line 1, column 37: unsupported Unicode line separator; write it as an escape in \
+                 double quotes"
             ],
         ),
     ] {
@@ -267,19 +240,12 @@ fn reports_every_error_with_its_position() {
 fn rejects_an_alias_bomb() {
     let levels = (1..9).map(|level| {
         let before = format!("*a{}", level - 1);
-        format!(
-            "    a{level}: &a{level} [{}]\n",
-            vec![before; 10].join(", ")
-        )
+        format!("    a{level}: &a{level} [{}]\n", vec![before; 10].join(", "))
     });
     let first = "overlay:\n  options:\n    a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     let yaml: String = std::iter::once(first).chain(levels).collect();
     assert!(errors(&yaml).contains("too large"));
-    let deep = format!(
-        "overlay: {{options: {{a: {}x{}}}}}",
-        "[".repeat(100),
-        "]".repeat(100)
-    );
+    let deep = format!("overlay: {{options: {{a: {}x{}}}}}", "[".repeat(100), "]".repeat(100));
     assert!(!errors(&deep).is_empty());
 }
 
@@ -289,24 +255,18 @@ fn extension_order_changes_the_id_and_options_are_sorted() {
         let yaml = format!("customization: {{systemExtensions: {{officialExtensions: [{list}]}}}}");
         Schematic::parse(&yaml).map(|schematic| schematic.id())
     };
-    assert_ne!(
-        id("siderolabs/a, siderolabs/b"),
-        id("siderolabs/b, siderolabs/a")
-    );
+    assert_ne!(id("siderolabs/a, siderolabs/b"), id("siderolabs/b, siderolabs/a"));
     let options = Schematic::parse("overlay: {image: i, name: n, options: {c10: 1, c2: 2, b: 3}}");
-    let canonical = options
-        .map(|schematic| schematic.canonical())
-        .unwrap_or_default();
-    let order: Vec<usize> = ["b:", "c2:", "c10:"]
-        .iter()
-        .filter_map(|key| canonical.find(key))
-        .collect();
+    let canonical = options.map(|schematic| schematic.canonical()).unwrap_or_default();
+    let order: Vec<usize> =
+        ["b:", "c2:", "c10:"].iter().filter_map(|key| canonical.find(key)).collect();
     assert!(order.len() == 3 && order.is_sorted(), "{canonical}");
 }
 
 #[test]
 fn writes_a_mapping_whose_keys_have_no_total_order() {
-    let keys = "28.5 23 26.5 25 29 0.5 19 .NaN 6.5 4.5 3 10.5 20.5 14.5 8.5 21 13 11 15 27 24.5 22.5 1 9 16.5 7 .NAN 17 12.5 5 18.5 .nan 2.5";
+    let keys = "28.5 23 26.5 25 29 0.5 19 .NaN 6.5 4.5 3 10.5 20.5 14.5 8.5 21 13 11 15 27 24.5 \
+                22.5 1 9 16.5 7 .NAN 17 12.5 5 18.5 .nan 2.5";
     let entries = keys.replace(' ', ": 1, ");
     let yaml = format!("overlay: {{options: {{a: {{{entries}: 1}}}}}}");
     let written = Schematic::parse(&yaml).expect("a schematic").canonical();

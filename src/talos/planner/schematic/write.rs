@@ -31,12 +31,7 @@ impl Tree {
 
     /// A mapping with string keys.
     pub(super) fn map<'a>(entries: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
-        Self::Map(
-            entries
-                .into_iter()
-                .map(|(key, value)| (Self::text(key), value))
-                .collect(),
-        )
+        Self::Map(entries.into_iter().map(|(key, value)| (Self::text(key), value)).collect())
     }
 }
 
@@ -54,18 +49,15 @@ impl From<&Value> for Tree {
             Value::Text(text) => Self::text(text),
             Value::List(items) => Self::List(items.iter().map(Self::from).collect()),
             Value::Map(entries) => {
-                // `sort_by` may panic, because go-yaml's order is not total: NaN equals every float.
+                // `sort_by` may panic, because go-yaml's order is not total: NaN equals every
+                // float.
                 let mut sorted: Vec<&(Value, Value)> = Vec::new();
                 for entry in entries {
                     let at = sorted.partition_point(|(key, _)| order(key, &entry.0).is_le());
                     sorted.insert(at, entry);
                 }
                 let entries = sorted.into_iter();
-                Self::Map(
-                    entries
-                        .map(|(key, value)| (key.into(), value.into()))
-                        .collect(),
-                )
+                Self::Map(entries.map(|(key, value)| (key.into(), value.into())).collect())
             }
         }
     }
@@ -75,10 +67,9 @@ impl From<&Value> for Tree {
 fn order(left: &Value, right: &Value) -> Ordering {
     let by_kind = || kind(left).cmp(&kind(right));
     match (number(left), number(right)) {
-        (Some(one), Some(other)) => one
-            .partial_cmp(&other)
-            .unwrap_or(Ordering::Equal)
-            .then_with(by_kind),
+        (Some(one), Some(other)) => {
+            one.partial_cmp(&other).unwrap_or(Ordering::Equal).then_with(by_kind)
+        }
         _ => match (left, right) {
             (Value::Text(left), Value::Text(right)) => natural(left, right),
             _ => by_kind(),
@@ -141,10 +132,7 @@ fn natural(left: &str, right: &str) -> Ordering {
                         .any(|char| *char != '0');
                 let (one_number, one_end) = run(&left, at, within);
                 let (other_number, other_end) = run(&right, at, within);
-                one_number
-                    .cmp(&other_number)
-                    .then(one_end.cmp(&other_end))
-                    .then(one.cmp(&other))
+                one_number.cmp(&other_number).then(one_end.cmp(&other_end)).then(one.cmp(&other))
             }
         };
     }
@@ -167,12 +155,7 @@ fn run(text: &[char], from: usize, within: bool) -> (i64, usize) {
 
 /// Writes a mapping as a document.
 pub(super) fn document(tree: &Tree) -> String {
-    let mut writer = Writer {
-        text: String::new(),
-        column: 0,
-        after_space: true,
-        at_indent: true,
-    };
+    let mut writer = Writer { text: String::new(), column: 0, after_space: true, at_indent: true };
     writer.node(tree, None, false);
     writer.line(0);
     writer.text
@@ -404,11 +387,7 @@ fn style(text: &str, is_key: bool) -> Style {
     let is_multiline = text.contains('\n');
     let expected = if is_multiline {
         let is_blank = text.chars().all(char::is_whitespace);
-        if is_blank {
-            Style::Double
-        } else {
-            Style::Literal
-        }
+        if is_blank { Style::Double } else { Style::Literal }
     } else if plain::resolve(text) == Plain::Text && !plain::is_yaml_1_1_scalar(text) {
         Style::Plain
     } else {
@@ -435,9 +414,7 @@ impl Shape {
         let at = |index: usize| chars.get(index).copied();
         let ends_word = |index: usize| at(index).is_none_or(|char| matches!(char, ' ' | '\t'));
         let has_pair = |first: fn(char) -> bool, second: fn(char) -> bool| {
-            chars
-                .windows(2)
-                .any(|pair| first(pair[0]) && second(pair[1]))
+            chars.windows(2).any(|pair| first(pair[0]) && second(pair[1]))
         };
         let is_space = |char: char| char == ' ';
         let has_indicator = text.starts_with("---")
@@ -453,9 +430,7 @@ impl Shape {
                 _ => false,
             });
         let has_break = chars.iter().any(|char| is_break(*char));
-        let is_special = chars
-            .iter()
-            .any(|char| *char != '\t' && !is_printable(*char));
+        let is_special = chars.iter().any(|char| *char != '\t' && !is_printable(*char));
         let has_tab = text.contains('\t');
         let at_ends = |expected: fn(char) -> bool| {
             at(0).is_some_and(expected) || chars.last().copied().is_some_and(expected)
@@ -484,5 +459,8 @@ fn is_break(char: char) -> bool {
 /// Whether go-yaml writes the character unescaped. It escapes everything outside the Basic
 /// Multilingual Plane.
 fn is_printable(char: char) -> bool {
-    matches!(char, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
+    matches!(
+        char,
+        '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}'
+    )
 }

@@ -32,9 +32,8 @@ struct Envelope {
 impl Answer {
     /// Deserializes the `data` field.
     pub(crate) fn read<T: DeserializeOwned>(self) -> Result<T, Kind> {
-        serde_json::from_value(self.data).map_err(|error| Kind::Answer {
-            message: error.to_string(),
-        })
+        serde_json::from_value(self.data)
+            .map_err(|error| Kind::Answer { message: error.to_string() })
     }
 }
 
@@ -82,10 +81,7 @@ pub(crate) async fn receive(
     let envelope = serde_json::from_slice::<Envelope>(&bytes);
     if status.is_success() {
         return Ok(envelope
-            .map(|envelope| Answer {
-                data: envelope.data,
-                total: envelope.total,
-            })
+            .map(|envelope| Answer { data: envelope.data, total: envelope.total })
             .map_err(|error| Kind::Answer {
                 message: format!("{} bytes that are not JSON: {error}", bytes.len()),
             }));
@@ -108,10 +104,5 @@ pub(crate) async fn receive(
             other => (name, other.to_string()),
         })
         .collect();
-    Ok(Err(refusal::kind(
-        status.as_u16(),
-        &message,
-        errors,
-        subject,
-    )))
+    Ok(Err(refusal::kind(status.as_u16(), &message, errors, subject)))
 }

@@ -41,10 +41,7 @@ impl Meter {
 
     /// Takes the source's read error. The HTTP client reports only that the body failed.
     pub(crate) fn fault(&self) -> Option<io::Error> {
-        self.fault
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
-            .take()
+        self.fault.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take()
     }
 }
 
@@ -78,16 +75,15 @@ impl FileBody {
         let boundary = format!("upload-{}", sha256.get(..40).unwrap_or(sha256));
         let field = |(name, value): (&str, &str)| {
             format!(
-                "--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n"
+                "--{boundary}\r\nContent-Disposition: form-data; \
+                 name=\"{name}\"\r\n\r\n{value}\r\n"
             )
         };
-        let fields = [
-            ("content", content.as_str()),
-            ("checksum-algorithm", "sha256"),
-            ("checksum", sha256),
-        ];
+        let fields =
+            [("content", content.as_str()), ("checksum-algorithm", "sha256"), ("checksum", sha256)];
         let file = format!(
-            "--{boundary}\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"{file_name}\"\r\nContent-Type: application/octet-stream\r\n\r\n"
+            "--{boundary}\r\nContent-Disposition: form-data; name=\"filename\"; \
+             filename=\"{file_name}\"\r\nContent-Type: application/octet-stream\r\n\r\n"
         );
         let head = fields.map(field).concat() + &file;
         let tail = format!("\r\n--{boundary}--\r\n");
@@ -110,11 +106,7 @@ impl FileBody {
 
     fn fail(&self, error: io::Error) -> io::Error {
         let copy = io::Error::new(error.kind(), error.to_string());
-        *self
-            .meter
-            .fault
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner) = Some(error);
+        *self.meter.fault.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = Some(error);
         copy
     }
 }

@@ -46,7 +46,8 @@ pub(crate) struct Endpoint {
     uploads: reqwest::Client,
 }
 
-/// pveproxy closes a connection that was idle for 5 s (pve-http-server, `src/PVE/APIServer/AnyEvent.pm`).
+/// pveproxy closes a connection that was idle for 5 s (pve-http-server,
+/// `src/PVE/APIServer/AnyEvent.pm`).
 const IDLE: Duration = Duration::from_secs(3);
 
 impl Client {
@@ -67,14 +68,7 @@ impl Client {
             .collect::<Result<_, Error>>()?;
         let login = Login::new(settings.credentials.clone())
             .map_err(|kind| failed(&settings.endpoint, kind))?;
-        Ok(Self {
-            shared: Arc::new(Shared {
-                settings,
-                login,
-                endpoint,
-                nodes,
-            }),
-        })
+        Ok(Self { shared: Arc::new(Shared { settings, login, endpoint, nodes }) })
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -83,8 +77,7 @@ impl Client {
 
     /// The node's own endpoint if one is configured, and otherwise the cluster's.
     pub(crate) fn endpoint(&self, node: Option<&str>) -> &Endpoint {
-        node.and_then(|node| self.shared.nodes.get(node))
-            .unwrap_or(&self.shared.endpoint)
+        node.and_then(|node| self.shared.nodes.get(node)).unwrap_or(&self.shared.endpoint)
     }
 
     /// Whether calls for this node go to the node itself.
@@ -110,7 +103,9 @@ impl Client {
         loop {
             match self.send(call).await {
                 Err(error) if error.is_transient() && attempt < pace.attempts => {
-                    debug!(attempt, error = %error.kind(), path = %call.path, "retrying the request");
+                    debug!(
+                        attempt, error = %error.kind(), path = %call.path, "retrying the request"
+                    );
                     attempt += 1;
                     delays.wait().await;
                 }
@@ -134,13 +129,7 @@ impl Client {
             match self.send(call).await {
                 Err(error)
                     if attempt < pace.attempts
-                        && matches!(
-                            error.kind(),
-                            Kind::Unreachable {
-                                connected: false,
-                                ..
-                            }
-                        ) =>
+                        && matches!(error.kind(), Kind::Unreachable { connected: false, .. }) =>
                 {
                     attempt += 1;
                     delays.wait().await;
@@ -159,14 +148,7 @@ impl Client {
             let headers = auth.headers();
             let form = call.form.clone();
             let result = self
-                .exchange(
-                    endpoint,
-                    &call.method,
-                    &call.path,
-                    headers,
-                    form,
-                    call.subject,
-                )
+                .exchange(endpoint, &call.method, &call.path, headers, form, call.subject)
                 .await
                 .map_err(failed)?;
             match result {
@@ -233,9 +215,7 @@ impl Client {
         let unreachable = |error: reqwest::Error| connection_kind(&error, timeout);
         let response = request.send().await.map_err(unreachable)?;
         let status = response.status().as_u16();
-        let result = answer::receive(response, subject)
-            .await
-            .map_err(unreachable)?;
+        let result = answer::receive(response, subject).await.map_err(unreachable)?;
         debug!(
             %method,
             path,
@@ -267,18 +247,13 @@ impl Client {
             .send()
             .await
             .map_err(|error| connection_kind(&error, never))?;
-        answer::receive(response, subject)
-            .await
-            .map_err(|error| connection_kind(&error, never))
+        answer::receive(response, subject).await.map_err(|error| connection_kind(&error, never))
     }
 }
 
 impl Endpoint {
     fn new(address: &str, settings: &Settings) -> Result<Self, Kind> {
-        let unusable = |message: String| Kind::Settings {
-            setting: Setting::Endpoint,
-            message,
-        };
+        let unusable = |message: String| Kind::Settings { setting: Setting::Endpoint, message };
         let url = Url::parse(address)
             .map_err(|error| unusable(format!("{address:?} is not a valid endpoint: {error}")))?;
         if url.scheme() != "https" {
@@ -301,11 +276,7 @@ impl Endpoint {
             }
             builder.build().map_err(|error| unusable(chain(&error)))
         };
-        Ok(Self {
-            base,
-            calls: build(8)?,
-            uploads: build(0)?,
-        })
+        Ok(Self { base, calls: build(8)?, uploads: build(0)? })
     }
 
     fn url(&self, path: &str) -> String {
@@ -319,10 +290,7 @@ fn is_loopback(url: &Url) -> bool {
         return false;
     };
     let bare = host.trim_start_matches('[').trim_end_matches(']');
-    host == "localhost"
-        || bare
-            .parse::<IpAddr>()
-            .is_ok_and(|address| address.is_loopback())
+    host == "localhost" || bare.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 fn connection_kind(error: &reqwest::Error, timeout: Duration) -> Kind {

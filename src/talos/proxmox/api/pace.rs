@@ -34,10 +34,7 @@ impl Default for Pace {
 
 impl Pace {
     pub(crate) fn delays(self) -> Delays {
-        Delays {
-            next: self.first,
-            max: self.max,
-        }
+        Delays { next: self.first, max: self.max }
     }
 }
 

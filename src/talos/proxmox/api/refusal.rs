@@ -26,19 +26,11 @@ pub(crate) fn kind(
         401 if message.contains("expired") => Kind::Expired { message },
         401 => Kind::Unauthorized { message },
         403 => forbidden(&message),
-        400 if errors
-            .get("storage")
-            .is_some_and(|text| text.contains("No such storage")) =>
-        {
-            Kind::NotFound {
-                message: format!("storage {} does not exist", subject.storage),
-            }
+        400 if errors.get("storage").is_some_and(|text| text.contains("No such storage")) => {
+            Kind::NotFound { message: format!("storage {} does not exist", subject.storage) }
         }
         400 => Kind::Parameter {
-            fields: errors
-                .into_iter()
-                .map(|(name, text)| (name, text.trim().to_owned()))
-                .collect(),
+            fields: errors.into_iter().map(|(name, text)| (name, text.trim().to_owned())).collect(),
             message,
         },
         404 => Kind::NotFound { message },
@@ -57,9 +49,7 @@ pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<
         return Some(Kind::Checksum { got, expected });
     }
     if message.starts_with("hostname lookup") {
-        return Some(Kind::NotFound {
-            message: format!("node {} does not exist", subject.node),
-        });
+        return Some(Kind::NotFound { message: format!("node {} does not exist", subject.node) });
     }
     if message.starts_with("storage '") {
         if message.ends_with("does not exist") {
@@ -76,19 +66,13 @@ pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<
         return Some(storage_unavailable(message, subject));
     }
     let content = subject.content?;
-    let wrong = [
-        "can't upload to storage type",
-        "does not support",
-        "is not configured for content-type",
-    ];
-    wrong
-        .iter()
-        .any(|words| message.contains(words))
-        .then(|| Kind::ContentType {
-            storage: subject.storage.to_owned(),
-            content,
-            message: owned(),
-        })
+    let wrong =
+        ["can't upload to storage type", "does not support", "is not configured for content-type"];
+    wrong.iter().any(|words| message.contains(words)).then(|| Kind::ContentType {
+        storage: subject.storage.to_owned(),
+        content,
+        message: owned(),
+    })
 }
 
 /// Classifies a failed task by its status, or else by the last lines of its log.
@@ -100,9 +84,7 @@ pub(crate) fn of_task(status: &str, log: &[String], subject: Subject<'_>) -> Opt
 
 /// Whether a 400 response reports an unknown task.
 pub(crate) fn is_unknown_task(fields: &BTreeMap<String, String>) -> bool {
-    fields
-        .get("upid")
-        .is_some_and(|text| text.contains("no such task"))
+    fields.get("upid").is_some_and(|text| text.contains("no such task"))
 }
 
 /// Whether a download task failed because a different file has the name.
@@ -113,13 +95,9 @@ pub(crate) fn is_refusal_to_override(status: &str) -> bool {
 
 fn is_no_space(message: &str) -> bool {
     let message = message.to_ascii_lowercase();
-    [
-        "no space left on device",
-        "disk quota exceeded",
-        "out of space",
-    ]
-    .iter()
-    .any(|words| message.contains(words))
+    ["no space left on device", "disk quota exceeded", "out of space"]
+        .iter()
+        .any(|words| message.contains(words))
 }
 
 /// `checksum mismatch: got 'A' != expect 'B'`.
@@ -163,11 +141,8 @@ fn forbidden(message: &str) -> Kind {
 mod tests {
     use super::*;
 
-    const SUBJECT: Subject<'_> = Subject {
-        node: "pve01",
-        storage: "resources",
-        content: Some(ContentKind::Iso),
-    };
+    const SUBJECT: Subject<'_> =
+        Subject { node: "pve01", storage: "resources", content: Some(ContentKind::Iso) };
 
     fn classify(status: u16, message: &str) -> String {
         format!("{:?}", kind(status, message, BTreeMap::new(), SUBJECT))
@@ -190,25 +165,13 @@ mod tests {
         for (message, expected) in [
             ("storage 'x' does not exist", "NotFound"),
             ("storage 'x' is disabled", "StorageUnavailable"),
-            (
-                "storage 'x' is not available on node 'pve01'",
-                "StorageUnavailable",
-            ),
+            ("storage 'x' is not available on node 'pve01'", "StorageUnavailable"),
             ("storage 'x' is not online", "StorageUnavailable"),
             ("can't upload to storage type 'rbd'", "ContentType"),
             ("storage 'x' does not support 'iso' content", "ContentType"),
-            (
-                "storage 'x' is not configured for content-type 'iso'",
-                "ContentType",
-            ),
-            (
-                "write to temporary file failed - No space left on device",
-                "NoSpace",
-            ),
-            (
-                "hostname lookup 'pve01' failed - failed to get address info",
-                "NotFound",
-            ),
+            ("storage 'x' is not configured for content-type 'iso'", "ContentType"),
+            ("write to temporary file failed - No space left on device", "NoSpace"),
+            ("hostname lookup 'pve01' failed - failed to get address info", "NotFound"),
             ("checksum mismatch: got 'aa' != expect 'bb'", "Checksum"),
             ("something else", "Server"),
         ] {

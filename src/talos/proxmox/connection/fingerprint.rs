@@ -12,7 +12,7 @@ pub struct Fingerprint([u8; 32]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a fingerprint must be the SHA-256 of a certificate: 64 hexadecimal digits, with or without \
- colons"
+     colons"
 )]
 pub struct ParseFingerprintError;
 
@@ -28,11 +28,7 @@ impl FromStr for Fingerprint {
 
     /// Accepts either case, with or without colons, as browsers, OpenSSL and Proxmox print it.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bare: String = text
-            .trim()
-            .chars()
-            .filter(|letter| *letter != ':')
-            .collect();
+        let bare: String = text.trim().chars().filter(|letter| *letter != ':').collect();
         let mut bytes = [0; 32];
         hex::decode_to_slice(&bare, &mut bytes).map_err(|_| ParseFingerprintError)?;
         Ok(Self(bytes))

@@ -80,10 +80,7 @@ impl Login {
         if let Credentials::Token(token) = &credentials {
             check_token(token)?;
         }
-        Ok(Self {
-            credentials,
-            held: Mutex::default(),
-        })
+        Ok(Self { credentials, held: Mutex::default() })
     }
 
     /// Returns valid authentication other than `refused`. `obtain` requests a ticket with the
@@ -140,9 +137,7 @@ fn check_token(token: &Secret) -> Result<(), Kind> {
     let text = token.expose();
     let shaped = text.split_once('=').is_some_and(|(id, value)| {
         !value.is_empty()
-            && id
-                .split_once('!')
-                .is_some_and(|(user, name)| user.contains('@') && !name.is_empty())
+            && id.split_once('!').is_some_and(|(user, name)| user.contains('@') && !name.is_empty())
     });
     if shaped {
         Ok(())
@@ -170,13 +165,7 @@ mod tests {
 
     #[test]
     fn rejects_a_malformed_token_without_quoting_it() {
-        for text in [
-            "",
-            "secret",
-            "root@pam=uuid",
-            "root!ci=uuid",
-            "root@pam!ci=",
-        ] {
+        for text in ["", "secret", "root@pam=uuid", "root!ci=uuid", "root@pam!ci="] {
             let token = Credentials::Token(Secret::new(text.to_owned()));
             let error = Login::new(token).expect_err("no token").to_string();
             assert_eq!(error, "an API token has the form USER@REALM!TOKENID=UUID");

@@ -20,10 +20,7 @@ pub(crate) enum Untrusted {
     #[error("the certificate has the fingerprint {presented}")]
     Fingerprint { presented: Fingerprint },
     #[error("the certificate with the fingerprint {presented} is not trusted: {message}")]
-    Certificate {
-        presented: Fingerprint,
-        message: String,
-    },
+    Certificate { presented: Fingerprint, message: String },
 }
 
 impl From<Untrusted> for Kind {
@@ -56,10 +53,7 @@ pub(crate) fn config(trust: &Trust) -> Result<ClientConfig, Kind> {
         Trust::CaPem(pem) => Policy::Roots(verifier(ca(pem)?, &provider)?),
         Trust::SystemRoots => Policy::Roots(verifier(system_roots(), &provider)?),
     };
-    let custom_verifier = Verifier {
-        policy,
-        provider: Arc::clone(&provider),
-    };
+    let custom_verifier = Verifier { policy, provider: Arc::clone(&provider) };
     Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("aws-lc-rs supports the default protocol versions")
@@ -76,9 +70,7 @@ fn ca(pem: &str) -> Result<RootCertStore, Kind> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
         let certificate = certificate.map_err(|error| unusable(error.to_string()))?;
-        roots
-            .add(certificate)
-            .map_err(|error| unusable(error.to_string()))?;
+        roots.add(certificate).map_err(|error| unusable(error.to_string()))?;
     }
     if roots.is_empty() {
         return Err(unusable("it contains no PEM certificate".to_owned()));
@@ -142,10 +134,7 @@ impl ServerCertVerifier for Verifier {
             Policy::Roots(roots) => roots
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
                 .map_err(|error| {
-                    to_tls_error(Untrusted::Certificate {
-                        presented,
-                        message: error.to_string(),
-                    })
+                    to_tls_error(Untrusted::Certificate { presented, message: error.to_string() })
                 }),
         }
     }
@@ -171,9 +160,7 @@ impl ServerCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider
-            .signature_verification_algorithms
-            .supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 
     fn root_hint_subjects(&self) -> Option<&[DistinguishedName]> {

@@ -19,10 +19,8 @@ impl Client {
             fingerprint: Option<String>,
         }
         // `localhost` selects the node that receives the request.
-        let call = Call::get(
-            "identify the cluster",
-            &["nodes", "localhost", "certificates", "info"],
-        );
+        let call =
+            Call::get("identify the cluster", &["nodes", "localhost", "certificates", "info"]);
         let certificates: Vec<Certificate> = self.get(&call).await?;
         let is_ca = |certificate: &Certificate| certificate.filename.as_deref() == Some(CLUSTER_CA);
         let ca = certificates.into_iter().find(is_ca);

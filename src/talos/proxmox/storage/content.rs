@@ -39,11 +39,7 @@ impl Client {
             format!("list storage {storage} on node {node}"),
             &["nodes", node, "storage", storage, "content"],
         )
-        .subject(Subject {
-            node,
-            storage,
-            content: None,
-        });
+        .subject(Subject { node, storage, content: None });
         if let Some(content) = content {
             call = call.query(&[("content", content.as_str())]);
         }
@@ -61,16 +57,15 @@ impl Client {
     ) -> Result<Option<Volume>, Error> {
         let expected = content.volume_id(storage, file_name);
         let listed = self.list(node, storage, Some(content)).await?;
-        Ok(listed
-            .into_iter()
-            .find(|volume| volume.volume_id == expected))
+        Ok(listed.into_iter().find(|volume| volume.volume_id == expected))
     }
 
-    /// Like [`Self::find`], but waits while a file that is smaller than `size_bytes` may still be written. Proxmox copies an
-    /// upload in place, so the storage lists the part that exists so far. The caller limits the time.
+    /// Like [`Self::find`], but waits while a file that is smaller than `size_bytes` may still be
+    /// written. Proxmox copies an upload in place, so the storage lists the part that exists so
+    /// far. The caller limits the time.
     ///
-    /// A copy task does not name its file, so any running one counts. A user sees those of others only with `Sys.Audit`, and the
-    /// list may be unavailable, so a file that grows counts too.
+    /// A copy task does not name its file, so any running one counts. A user sees those of others
+    /// only with `Sys.Audit`, and the list may be unavailable, so a file that grows counts too.
     pub async fn find_settled(
         &self,
         node: &str,
@@ -81,10 +76,7 @@ impl Client {
     ) -> Result<Option<Volume>, Error> {
         let mut delays = self.settings().pace.delays();
         let mut found = self.find(node, storage, content, file_name).await?;
-        while found
-            .as_ref()
-            .is_some_and(|volume| volume.size_bytes < size_bytes)
-        {
+        while found.as_ref().is_some_and(|volume| volume.size_bytes < size_bytes) {
             // Before the second listing, so that a copy cannot finish unnoticed between the two.
             let tasks = self.running_tasks("imgcopy").await.unwrap_or_default();
             delays.wait().await;

@@ -25,11 +25,7 @@ impl Client {
         deadline: Instant,
     ) -> Result<bool, Error> {
         // Deleting a missing file succeeds too, so only the listing shows whether it existed.
-        if self
-            .find(node, storage, content, file_name)
-            .await?
-            .is_none()
-        {
+        if self.find(node, storage, content, file_name).await?.is_none() {
             return Ok(false);
         }
         let volume_id = content.volume_id(storage, file_name);
@@ -39,20 +35,14 @@ impl Client {
             operation.as_str(),
             &["nodes", node, "storage", storage, "content", &volume_id],
         )
-        .subject(Subject {
-            node,
-            storage,
-            content: Some(content),
-        });
+        .subject(Subject { node, storage, content: Some(content) });
         let upid: Option<Upid> = self
             .write(&call)
             .await?
             .read()
             .map_err(|kind| self.error(call.operation, Some(node), kind))?;
         if let Some(upid) = upid {
-            self.follow(&upid, deadline)
-                .await
-                .map_err(|error| error.operation(&operation))?;
+            self.follow(&upid, deadline).await.map_err(|error| error.operation(&operation))?;
         }
         Ok(true)
     }

@@ -31,11 +31,7 @@ impl ContentKind {
 
     /// `STORAGE:KIND/NAME`, with the name normalised.
     pub fn volume_id(self, storage: &str, file_name: &str) -> String {
-        format!(
-            "{storage}:{}/{}",
-            self.as_str(),
-            normalise_file_name(file_name)
-        )
+        format!("{storage}:{}/{}", self.as_str(), normalise_file_name(file_name))
     }
 }
 
@@ -49,10 +45,7 @@ impl FromStr for ContentKind {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        [Self::Iso, Self::Import]
-            .into_iter()
-            .find(|kind| kind.as_str() == text)
-            .ok_or(())
+        [Self::Iso, Self::Import].into_iter().find(|kind| kind.as_str() == text).ok_or(())
     }
 }
 
@@ -72,13 +65,11 @@ pub fn normalise_file_name(name: &str) -> String {
     let name = name.strip_suffix('\n').unwrap_or(name);
     let name = name.rsplit(['/', '\\']).next().unwrap_or(name);
     name.chars()
-        .map(|letter| {
-            if letter.is_ascii_alphanumeric() || "_.-".contains(letter) {
-                letter
-            } else {
-                '_'
-            }
-        })
+        .map(
+            |letter| {
+                if letter.is_ascii_alphanumeric() || "_.-".contains(letter) { letter } else { '_' }
+            },
+        )
         .collect()
 }
 
@@ -98,11 +89,7 @@ pub fn check_file_name(kind: ContentKind, name: &str) -> Result<(), NameError> {
         .extensions()
         .iter()
         .any(|extension| compared.len() > extension.len() && compared.ends_with(extension));
-    if fits {
-        Ok(())
-    } else {
-        Err(NameError::Extension { kind })
-    }
+    if fits { Ok(()) } else { Err(NameError::Extension { kind }) }
 }
 
 #[cfg(test)]
@@ -121,10 +108,7 @@ mod tests {
         ] {
             assert_eq!(normalise_file_name(given), kept);
         }
-        assert_eq!(
-            ContentKind::Iso.volume_id("resources", "a b.iso"),
-            "resources:iso/a_b.iso"
-        );
+        assert_eq!(ContentKind::Iso.volume_id("resources", "a b.iso"), "resources:iso/a_b.iso");
     }
 
     #[test]
@@ -132,14 +116,8 @@ mod tests {
         assert_eq!(check_file_name(ContentKind::Iso, "x.ISO"), Ok(()));
         assert_eq!(check_file_name(ContentKind::Import, "x.qcow2"), Ok(()));
         let extension = |kind| Err(NameError::Extension { kind });
-        assert_eq!(
-            check_file_name(ContentKind::Import, "x.QCOW2"),
-            extension(ContentKind::Import)
-        );
-        assert_eq!(
-            check_file_name(ContentKind::Iso, ".iso"),
-            extension(ContentKind::Iso)
-        );
+        assert_eq!(check_file_name(ContentKind::Import, "x.QCOW2"), extension(ContentKind::Import));
+        assert_eq!(check_file_name(ContentKind::Iso, ".iso"), extension(ContentKind::Iso));
         assert_eq!(
             check_file_name(ContentKind::Iso, "nocloud-amd64.raw.xz"),
             extension(ContentKind::Iso)

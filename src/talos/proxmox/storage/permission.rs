@@ -55,11 +55,8 @@ impl Action {
 impl Client {
     /// The caller's privileges on an ACL path.
     pub async fn privileges(&self, path: &str) -> Result<Vec<String>, Error> {
-        let call = Call::get(
-            format!("read the permissions on {path}"),
-            &["access", "permissions"],
-        )
-        .query(&[("path", path)]);
+        let call = Call::get(format!("read the permissions on {path}"), &["access", "permissions"])
+            .query(&[("path", path)]);
         // The value says whether the privilege propagates, not whether it is granted.
         let mut found: BTreeMap<String, BTreeMap<String, Value>> = self.get(&call).await?;
         Ok(found.remove(path).unwrap_or_default().into_keys().collect())

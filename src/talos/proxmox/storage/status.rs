@@ -69,11 +69,7 @@ impl StorageStatus {
             return Err(Kind::ContentType {
                 storage: storage.to_owned(),
                 content,
-                message: format!(
-                    "it has type {} and allows {}",
-                    self.kind,
-                    contents.join(", ")
-                ),
+                message: format!("it has type {} and allows {}", self.kind, contents.join(", ")),
             });
         }
         if !self.is_active {
@@ -82,7 +78,8 @@ impl StorageStatus {
         if self.total_bytes > 0 && self.available_bytes + replaced_bytes < size_bytes {
             return Err(Kind::NoSpace {
                 message: format!(
-                    "{size_bytes} bytes are needed on storage {storage} of node {node}, but {} are free",
+                    "{size_bytes} bytes are needed on storage {storage} of node {node}, but {} \
+                     are free",
                     self.available_bytes
                 ),
             });
@@ -103,11 +100,7 @@ impl Client {
             format!("read the status of storage {storage} on node {node}"),
             &["nodes", node, "storage", storage, "status"],
         )
-        .subject(Subject {
-            node,
-            storage,
-            content: None,
-        });
+        .subject(Subject { node, storage, content: None });
         self.get(&call).await
     }
 
@@ -137,9 +130,9 @@ pub(crate) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D
 pub(crate) fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     Ok(match Value::deserialize(deserializer)? {
         Value::Null => 0,
-        Value::Number(number) => number
-            .as_u64()
-            .unwrap_or_else(|| whole(number.as_f64().unwrap_or(0.0))),
+        Value::Number(number) => {
+            number.as_u64().unwrap_or_else(|| whole(number.as_f64().unwrap_or(0.0)))
+        }
         Value::String(text) => text.parse().map_err(de::Error::custom)?,
         other => return Err(de::Error::custom(format!("{other} is not a size"))),
     })
@@ -156,12 +149,7 @@ fn whole(number: f64) -> u64 {
 
 fn words<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<String>, D::Error> {
     let text = Option::<String>::deserialize(deserializer)?.unwrap_or_default();
-    Ok(text
-        .split(',')
-        .map(str::trim)
-        .filter(|word| !word.is_empty())
-        .map(str::to_owned)
-        .collect())
+    Ok(text.split(',').map(str::trim).filter(|word| !word.is_empty()).map(str::to_owned).collect())
 }
 
 #[cfg(test)]

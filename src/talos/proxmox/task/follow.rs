@@ -63,9 +63,7 @@ impl Client {
     ) -> Result<Finished, Error> {
         let waiting = self.poll(upid, percent);
         timeout_at(deadline, waiting).await.unwrap_or_else(|_| {
-            let kind = Kind::Deadline {
-                waiting_for: format!("task {upid}"),
-            };
+            let kind = Kind::Deadline { waiting_for: format!("task {upid}") };
             Err(self.error(operation(upid), Some(upid.node()), kind))
         })
     }
@@ -113,37 +111,25 @@ impl Client {
     }
 
     async fn task_status(&self, upid: &Upid) -> Result<Status, Error> {
-        let call = Call::get(
-            operation(upid),
-            &["nodes", upid.node(), "tasks", upid.as_str(), "status"],
-        )
-        .of_node(upid.node());
+        let call =
+            Call::get(operation(upid), &["nodes", upid.node(), "tasks", upid.as_str(), "status"])
+                .of_node(upid.node());
         self.get(&call).await
     }
 
     async fn ended(&self, upid: &Upid, exit: Option<String>) -> Result<Finished, Error> {
         let status = exit.unwrap_or_else(|| "no exit status".to_owned());
         if status == "OK" {
-            return Ok(Finished {
-                upid: upid.clone(),
-                warnings: Vec::new(),
-            });
+            return Ok(Finished { upid: upid.clone(), warnings: Vec::new() });
         }
         let log = match self.task_log_end(upid, LOG_LINES).await {
             Ok(log) => log,
             Err(error) => vec![format!("(its log cannot be read: {})", error.kind())],
         };
         if status.starts_with("WARNINGS:") {
-            return Ok(Finished {
-                upid: upid.clone(),
-                warnings: log,
-            });
+            return Ok(Finished { upid: upid.clone(), warnings: log });
         }
-        let kind = Kind::Task {
-            upid: upid.clone(),
-            status,
-            log,
-        };
+        let kind = Kind::Task { upid: upid.clone(), status, log };
         Err(self.error(operation(upid), Some(upid.node()), kind))
     }
 
@@ -170,9 +156,8 @@ impl Client {
         .query(&[("start", &start.to_string()), ("limit", &limit.to_string())]);
         let answer = self.read(&call).await?;
         let total = answer.total;
-        let lines: Vec<Line> = answer
-            .read()
-            .map_err(|kind| self.error(call.operation, Some(upid.node()), kind))?;
+        let lines: Vec<Line> =
+            answer.read().map_err(|kind| self.error(call.operation, Some(upid.node()), kind))?;
         Ok((lines.into_iter().map(|line| line.t).collect(), total))
     }
 

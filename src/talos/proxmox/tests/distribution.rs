@@ -11,10 +11,7 @@ fn distribution(targets: &[(&str, &str)], transfer: Transfer) -> Distribution {
     Distribution {
         targets: targets
             .iter()
-            .map(|&(node, storage)| Target {
-                node: node.to_owned(),
-                storage: storage.to_owned(),
-            })
+            .map(|&(node, storage)| Target { node: node.to_owned(), storage: storage.to_owned() })
             .collect(),
         content: ContentKind::Iso,
         file_name: "x.iso".to_owned(),
@@ -26,11 +23,8 @@ fn distribution(targets: &[(&str, &str)], transfer: Transfer) -> Distribution {
 }
 
 const LOCAL: [(&str, &str); 3] = [("pve01", "local"), ("pve02", "local"), ("pve03", "local")];
-const SHARED: [(&str, &str); 3] = [
-    ("pve01", "resources"),
-    ("pve02", "resources"),
-    ("pve03", "resources"),
-];
+const SHARED: [(&str, &str); 3] =
+    [("pve01", "resources"), ("pve02", "resources"), ("pve03", "resources")];
 
 fn through(outcomes: &[Placing]) -> Vec<&str> {
     outcomes
@@ -64,10 +58,7 @@ async fn transfers_run_concurrently() {
     let request = distribution(&LOCAL, Transfer::Upload(source(b"content")));
     let work = distribute(&client, &request, None);
     let watch = async {
-        crate::support::until("all three are sent", || {
-            server.count("POST", "/upload") == 3
-        })
-        .await;
+        crate::support::until("all three are sent", || server.count("POST", "/upload") == 3).await;
         server.release_tasks();
     };
     let (outcomes, ()) = tokio::join!(work, watch);
@@ -81,10 +72,7 @@ async fn one_transfer_serves_all_nodes_of_a_shared_storage() {
     let targets: Vec<_> = SHARED.into_iter().chain(LOCAL).collect();
     let request = distribution(&targets, Transfer::Upload(source(b"content")));
     let outcomes = distribute(&client(&server), &request, None).await;
-    assert_eq!(
-        through(&outcomes),
-        ["pve01", "pve01", "pve01", "pve01", "pve02", "pve03"]
-    );
+    assert_eq!(through(&outcomes), ["pve01", "pve01", "pve01", "pve01", "pve02", "pve03"]);
     let order: Vec<_> = outcomes.iter().map(|outcome| &outcome.target).collect();
     assert_eq!(order, request.targets.iter().collect::<Vec<_>>());
     assert_eq!(server.count("POST", "/resources/upload"), 1);
@@ -112,13 +100,7 @@ async fn falls_back_to_another_node() {
     let outcomes = distribute(&client(&server), &request, None).await;
     let results: Vec<_> = outcomes
         .iter()
-        .map(|outcome| {
-            outcome
-                .result
-                .as_ref()
-                .map(|placed| placed.through.as_str())
-                .ok()
-        })
+        .map(|outcome| outcome.result.as_ref().map(|placed| placed.through.as_str()).ok())
         .collect();
     assert_eq!(results, [None, Some("pve02"), Some("pve02")]);
 }
@@ -129,10 +111,7 @@ async fn a_node_that_is_down_does_not_stop_the_others() {
     server.stop_node("pve02");
     let request = distribution(&LOCAL, Transfer::Upload(source(b"content")));
     let outcomes = distribute(&client(&server), &request, None).await;
-    let results: Vec<_> = outcomes
-        .iter()
-        .map(|outcome| outcome.result.is_ok())
-        .collect();
+    let results: Vec<_> = outcomes.iter().map(|outcome| outcome.result.is_ok()).collect();
     assert_eq!(results, [true, false, true]);
     // After the node recovers, only its own transfer remains.
     server.start_node("pve02");
@@ -153,11 +132,7 @@ async fn does_not_retry_a_source_error_on_other_nodes() {
     assert_eq!(outcomes.len(), 3);
     for outcome in &outcomes {
         let error = outcome.result.as_ref().expect_err("it ends early");
-        assert!(
-            matches!(error.kind(), Kind::Source { .. }),
-            "{}",
-            describe(error)
-        );
+        assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(error));
     }
     assert!(server.count("POST", "/upload") <= 1);
 }
@@ -179,10 +154,7 @@ async fn downloads_overwrite_files_if_allowed() -> Outcome {
     assert_eq!(through(&outcomes), ["pve01", "pve02", "pve03"]);
     assert_eq!(server.count("DELETE", ""), 1);
     for (node, storage) in LOCAL {
-        assert_eq!(
-            read(&server.path(node, storage, "iso", "x.iso")),
-            b"content"
-        );
+        assert_eq!(read(&server.path(node, storage, "iso", "x.iso")), b"content");
     }
     Ok(())
 }

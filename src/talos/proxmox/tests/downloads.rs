@@ -37,20 +37,14 @@ async fn downloads_verifies_and_reports_progress() -> Outcome {
     let watch: Watch = {
         let reports = Arc::clone(&reports);
         Arc::new(move |progress| {
-            reports
-                .lock()
-                .expect("one watcher")
-                .push(progress.done_bytes);
+            reports.lock().expect("one watcher").push(progress.done_bytes);
         })
     };
     let volume = client(&server).download_url(&request, Some(watch)).await?;
     assert_eq!(volume.volume_id, "local:iso/x.iso");
     assert!(read(&server.path("pve02", "local", "iso", "x.iso")) == bytes);
     let reports = reports.lock().expect("one watcher");
-    assert!(
-        reports.iter().all(|done| *done <= bytes.len() as u64),
-        "{reports:?}"
-    );
+    assert!(reports.iter().all(|done| *done <= bytes.len() as u64), "{reports:?}");
     Ok(())
 }
 
@@ -66,11 +60,11 @@ async fn keeps_an_identical_file_and_rejects_a_different_one() -> Outcome {
     assert_eq!(read(&path), b"content");
     for sha256 in [None, Some(sha256(b"CONTENT"))] {
         request.sha256 = sha256;
-        let error = fetch(&client, &request)
-            .await
-            .expect_err("another file is there");
+        let error = fetch(&client, &request).await.expect_err("another file is there");
         assert!(
-            matches!(error.kind(), Kind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"),
+            matches!(
+                error.kind(), Kind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"
+            ),
             "{}",
             describe(&error)
         );
@@ -90,14 +84,8 @@ async fn discards_a_download_with_the_wrong_checksum() -> Outcome {
     let files = Files::new(b"CONTENT").await?;
     let mut request = download(files.url("x.iso"));
     request.sha256 = Some(sha256(b"content"));
-    let error = fetch(&client(&server), &request)
-        .await
-        .expect_err("the checksum differs");
-    assert!(
-        matches!(error.kind(), Kind::Checksum { .. }),
-        "{}",
-        describe(&error)
-    );
+    let error = fetch(&client(&server), &request).await.expect_err("the checksum differs");
+    assert!(matches!(error.kind(), Kind::Checksum { .. }), "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }
@@ -116,9 +104,7 @@ async fn reports_a_bad_url() -> Outcome {
     );
     let mut request = download(files.url("x"));
     request.url = "ftp://127.0.0.1/x".to_owned();
-    let error = fetch(&client(&server), &request)
-        .await
-        .expect_err("it is no such URL");
+    let error = fetch(&client(&server), &request).await.expect_err("it is no such URL");
     let Kind::Parameter { fields, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
@@ -130,18 +116,10 @@ async fn reports_a_bad_url() -> Outcome {
 async fn an_interrupted_download_leaves_nothing() -> Outcome {
     let server = server();
     let files = Files::new(&noise(1 << 20)).await?;
-    server.end_task(
-        "download",
-        TaskEnd::Halfway("Read error at byte 524288".to_owned()),
-    );
-    let error = fetch(&client(&server), &download(files.url("x.iso")))
-        .await
-        .expect_err("it breaks");
-    assert!(
-        matches!(error.kind(), Kind::Task { .. }),
-        "{}",
-        describe(&error)
-    );
+    server.end_task("download", TaskEnd::Halfway("Read error at byte 524288".to_owned()));
+    let error =
+        fetch(&client(&server), &download(files.url("x.iso"))).await.expect_err("it breaks");
+    assert!(matches!(error.kind(), Kind::Task { .. }), "{}", describe(&error));
     assert!(server.files().is_empty());
     Ok(())
 }

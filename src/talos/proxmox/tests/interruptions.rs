@@ -23,19 +23,10 @@ async fn an_interrupted_upload_fails_and_leaves_nothing() -> Outcome {
     let server = server();
     server.fault(Fault::once("/upload", Effect::CutAfter(1 << 20)));
     let error = client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(&noise(SIZE)),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(&noise(SIZE)), None)
         .await
         .expect_err("it is cut");
-    let Kind::Interrupted {
-        sent_bytes,
-        total_bytes,
-        ..
-    } = error.kind()
-    else {
+    let Kind::Interrupted { sent_bytes, total_bytes, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert!(*sent_bytes >= 1 << 19 && *total_bytes == SIZE as u64);
@@ -52,9 +43,7 @@ async fn restarts_an_interrupted_upload_up_to_the_limit() -> Outcome {
     server.fault(Fault::once("/upload", Effect::CutAfter(1 << 20)).times(2));
     let mut request = upload("pve01", "local", "x.iso");
     request.restarts = 2;
-    client(&server)
-        .upload(&request, &source(&bytes), None)
-        .await?;
+    client(&server).upload(&request, &source(&bytes), None).await?;
     assert_eq!(server.count("POST", "/upload"), 3);
     assert!(read(&server.path("pve01", "local", "iso", "x.iso")) == bytes);
     until("the server has cleaned up", || server.files().len() == 1).await;
@@ -66,11 +55,7 @@ async fn restarts_an_interrupted_upload_up_to_the_limit() -> Outcome {
         .upload(&request, &source(&bytes), None)
         .await
         .expect_err("it is cut each time");
-    assert!(
-        matches!(error.kind(), Kind::Interrupted { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Interrupted { .. }), "{}", describe(&error));
     assert_eq!(server.count("POST", "/upload"), 3);
     Ok(())
 }
@@ -83,15 +68,11 @@ async fn waits_for_the_first_copy_task_after_a_lost_response() -> Outcome {
     let mut request = upload("pve01", "local", "x.iso");
     request.restarts = 1;
     let bytes = noise(SIZE);
-    client(&server)
-        .upload(&request, &source(&bytes), None)
-        .await?;
+    client(&server).upload(&request, &source(&bytes), None).await?;
     assert!(read(&server.path("pve01", "local", "iso", "x.iso")) == bytes);
     let calls = server.calls();
     let place = |method: &str, path: &str| {
-        calls
-            .iter()
-            .position(|call| call.method == method && call.path.contains(path))
+        calls.iter().position(|call| call.method == method && call.path.contains(path))
     };
     assert!(place("GET", "/cluster/tasks") > place("POST", "/upload"));
     assert_eq!(server.count("POST", "/upload"), 2);
@@ -103,78 +84,44 @@ async fn reports_leftovers_after_a_lost_response() {
     let server = server();
     server.fault(Fault::once("/upload", Effect::CutAnswer));
     let error = client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the answer is lost");
-    assert!(
-        matches!(error.kind(), Kind::Interrupted { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Interrupted { .. }), "{}", describe(&error));
     // The copy task may have finished by now, or may not have started.
     let whole = Leftover::Remains("local:iso/x.iso".to_owned());
-    assert!(
-        [whole, Leftover::Nothing].contains(error.left()),
-        "{}",
-        describe(&error)
-    );
+    assert!([whole, Leftover::Nothing].contains(error.left()), "{}", describe(&error));
 }
 
 #[tokio::test]
 async fn a_copy_that_fails_halfway_leaves_nothing_on_newer_versions() {
     let server = server();
-    server.end_task(
-        "imgcopy",
-        TaskEnd::Halfway("cp: error writing: Input/output error".to_owned()),
-    );
+    server
+        .end_task("imgcopy", TaskEnd::Halfway("cp: error writing: Input/output error".to_owned()));
     let error = client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(&noise(SIZE)),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(&noise(SIZE)), None)
         .await
         .expect_err("it fails");
     let Kind::Task { status, log, .. } = error.kind() else {
         panic!("{}", describe(&error));
     };
-    assert_eq!(
-        status,
-        "import failed: cp: error writing: Input/output error"
-    );
-    assert!(
-        log.iter()
-            .any(|line| line == "calculating checksum...OK, checksum verified")
-    );
+    assert_eq!(status, "import failed: cp: error writing: Input/output error");
+    assert!(log.iter().any(|line| line == "calculating checksum...OK, checksum verified"));
     assert_eq!(*error.left(), Leftover::Nothing);
     assert!(server.files().is_empty());
 }
 
 #[tokio::test]
 async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
-    let server = spec(Spec {
-        is_removing_failed_copies: false,
-        ..Spec::default()
-    });
+    let server = spec(Spec { is_removing_failed_copies: false, ..Spec::default() });
     let halfway = || TaskEnd::Halfway("cp: error writing: Input/output error".to_owned());
     server.end_task("imgcopy", halfway());
     let client = client(&server);
     let error = client
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(&noise(SIZE)),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(&noise(SIZE)), None)
         .await
         .expect_err("it fails");
-    assert_eq!(
-        *error.left(),
-        Leftover::Removed("local:iso/x.iso".to_owned())
-    );
+    assert_eq!(*error.left(), Leftover::Removed("local:iso/x.iso".to_owned()));
     assert!(describe(&error).contains("the partial file at local:iso/x.iso was deleted"));
     assert!(server.files().is_empty());
 
@@ -183,18 +130,9 @@ async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
     server.end_task("imgcopy", halfway());
     let mut request = upload("pve01", "local", "old.iso");
     request.is_replacing = true;
-    let error = client
-        .upload(&request, &source(&noise(SIZE)), None)
-        .await
-        .expect_err("it fails");
-    assert_eq!(
-        *error.left(),
-        Leftover::Remains("local:iso/old.iso".to_owned())
-    );
-    assert_eq!(
-        read(&server.path("pve01", "local", "iso", "old.iso")).len(),
-        SIZE / 2
-    );
+    let error = client.upload(&request, &source(&noise(SIZE)), None).await.expect_err("it fails");
+    assert_eq!(*error.left(), Leftover::Remains("local:iso/old.iso".to_owned()));
+    assert_eq!(read(&server.path("pve01", "local", "iso", "old.iso")).len(), SIZE / 2);
     Ok(())
 }
 
@@ -202,16 +140,12 @@ async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
 async fn reports_a_previous_file_lost_by_a_failed_copy() -> Outcome {
     let server = server();
     server.put("pve01", "local", "iso", "x.iso", b"old")?;
-    server.end_task(
-        "imgcopy",
-        TaskEnd::Halfway("cp: error writing: Input/output error".to_owned()),
-    );
+    server
+        .end_task("imgcopy", TaskEnd::Halfway("cp: error writing: Input/output error".to_owned()));
     let mut request = upload("pve01", "local", "x.iso");
     request.is_replacing = true;
-    let error = client(&server)
-        .upload(&request, &source(&noise(SIZE)), None)
-        .await
-        .expect_err("it fails");
+    let error =
+        client(&server).upload(&request, &source(&noise(SIZE)), None).await.expect_err("it fails");
     assert_eq!(*error.left(), Leftover::Lost("local:iso/x.iso".to_owned()));
     Ok(())
 }
@@ -220,15 +154,11 @@ async fn reports_a_previous_file_lost_by_a_failed_copy() -> Outcome {
 async fn a_checksum_mismatch_leaves_the_storage_unchanged() -> Outcome {
     let server = server();
     let path = server.put("pve01", "local", "iso", "x.iso", b"old")?;
-    let lying = Source::new(7, sha256(b"content"), || async {
-        Ok(io::Cursor::new(b"CONTENT"))
-    });
+    let lying = Source::new(7, sha256(b"content"), || async { Ok(io::Cursor::new(b"CONTENT")) });
     let mut request = upload("pve01", "local", "x.iso");
     request.is_replacing = true;
-    let error = client(&server)
-        .upload(&request, &lying, None)
-        .await
-        .expect_err("the checksum differs");
+    let error =
+        client(&server).upload(&request, &lying, None).await.expect_err("the checksum differs");
     let Kind::Checksum { got, expected } = error.kind() else {
         panic!("{}", describe(&error));
     };
@@ -253,11 +183,7 @@ async fn reports_a_disk_that_fills_up_during_the_copy() {
         .upload(&upload("pve01", "local", "x.iso"), &source, None)
         .await
         .expect_err("it is full");
-    assert!(
-        matches!(error.kind(), Kind::NoSpace { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::NoSpace { .. }), "{}", describe(&error));
     assert!(error.hint().contains("/var/tmp"));
 }
 
@@ -272,18 +198,11 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&upload("pve01", "local", "x.iso"), &early, None)
         .await
         .expect_err("it ends early");
-    assert!(
-        matches!(error.kind(), Kind::Source { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(&error));
     let Kind::Source { source } = error.kind() else {
         unreachable!("matched above");
     };
-    assert_eq!(
-        source.to_string(),
-        format!("it ends {} bytes early", SIZE - (1 << 20))
-    );
+    assert_eq!(source.to_string(), format!("it ends {} bytes early", SIZE - (1 << 20)));
     let opened = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&opened);
     let missing = Source::new(7, "00".repeat(32), move || {
@@ -296,11 +215,7 @@ async fn a_short_or_unreadable_source_is_not_retried() {
         .upload(&request, &Source::clone(&missing), None)
         .await
         .expect_err("the file is missing");
-    assert!(
-        matches!(error.kind(), Kind::Source { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Source { .. }), "{}", describe(&error));
     assert_eq!(opened.load(Ordering::SeqCst), 1);
     until("the server has cleaned up", || server.files().is_empty()).await;
 }
@@ -313,19 +228,10 @@ async fn a_stalled_upload_times_out() {
     settings.stall_timeout = std::time::Duration::from_millis(100);
     let client = proxmox::Client::new(settings).expect("valid settings");
     let error = client
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(&noise(32 << 20)),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(&noise(32 << 20)), None)
         .await
         .expect_err("the server does not read");
-    let Kind::Interrupted {
-        sent_bytes,
-        total_bytes,
-        message,
-    } = error.kind()
-    else {
+    let Kind::Interrupted { sent_bytes, total_bytes, message } = error.kind() else {
         panic!("{}", describe(&error));
     };
     assert!(sent_bytes < total_bytes, "{message}");
@@ -335,19 +241,13 @@ async fn a_stalled_upload_times_out() {
 async fn dropping_an_upload_leaves_nothing() {
     let server = server();
     let sender = client(&server);
-    let endless = Source::new(8 << 30, "00".repeat(32), || async {
-        Ok(tokio::io::repeat(7))
-    });
+    let endless = Source::new(8 << 30, "00".repeat(32), || async { Ok(tokio::io::repeat(7)) });
     let sending = tokio::spawn(async move {
-        sender
-            .upload(&upload("pve01", "local", "x.iso"), &endless, None)
-            .await
+        sender.upload(&upload("pve01", "local", "x.iso"), &endless, None).await
     });
     until("bytes come in", || server.received_bytes() > 1 << 20).await;
     sending.abort();
     drop(sending.await);
-    until("the server has cleaned up", || {
-        server.open_uploads() == 0 && server.files().is_empty()
-    })
-    .await;
+    until("the server has cleaned up", || server.open_uploads() == 0 && server.files().is_empty())
+        .await;
 }

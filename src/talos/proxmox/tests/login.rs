@@ -32,15 +32,9 @@ async fn one_ticket_serves_reads_and_writes_on_all_nodes() -> Outcome {
     }
     // The upload needs no CSRF token, but the delete does.
     let source = source(b"content");
-    client
-        .upload(&upload("pve02", "local", "x.iso"), &source, None)
-        .await?;
+    client.upload(&upload("pve02", "local", "x.iso"), &source, None).await?;
     let iso = ContentKind::Iso;
-    assert!(
-        client
-            .delete("pve02", "local", iso, "x.iso", later())
-            .await?
-    );
+    assert!(client.delete("pve02", "local", iso, "x.iso", later()).await?);
     assert_eq!(server.count("POST", "/access/ticket"), 1);
     Ok(())
 }
@@ -67,9 +61,7 @@ async fn renews_an_expired_ticket_for_reads_and_uploads() -> Outcome {
             async move { Ok(std::io::Cursor::new(bytes)) }
         }
     });
-    client
-        .upload(&upload("pve01", "local", "x.iso"), &expiring, None)
-        .await?;
+    client.upload(&upload("pve01", "local", "x.iso"), &expiring, None).await?;
     assert_eq!(opened.load(Ordering::SeqCst), 2);
     assert_eq!(server.count("POST", "/access/ticket"), 3);
     Ok(())
@@ -84,11 +76,7 @@ async fn reports_expiry_if_the_renewed_ticket_is_rejected() {
         .list("pve01", "local", None)
         .await
         .expect_err("no ticket is taken");
-    assert!(
-        matches!(error.kind(), Kind::Expired { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Expired { .. }), "{}", describe(&error));
     assert_eq!(server.count("POST", "/access/ticket"), 2);
 }
 
@@ -99,21 +87,9 @@ async fn does_not_retry_a_wrong_password() {
         .list("pve01", "local", None)
         .await
         .expect_err("it is wrong");
-    assert!(
-        matches!(error.kind(), Kind::Unauthorized { .. }),
-        "{}",
-        describe(&error)
-    );
-    assert!(
-        describe(&error).starts_with("failed to log in at"),
-        "{}",
-        describe(&error)
-    );
-    assert!(
-        describe(&error).contains("authentication failure"),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Unauthorized { .. }), "{}", describe(&error));
+    assert!(describe(&error).starts_with("failed to log in at"), "{}", describe(&error));
+    assert!(describe(&error).contains("authentication failure"), "{}", describe(&error));
     assert!(!describe(&error).contains("wrong"), "{}", describe(&error));
     assert_eq!(server.count("POST", "/access/ticket"), 1);
 }
@@ -122,19 +98,12 @@ async fn does_not_retry_a_wrong_password() {
 async fn reports_two_factor_authentication() {
     let mut account = Account::new("human@pve").password("secret");
     account.has_second_factor = true;
-    let server = spec(Spec {
-        accounts: vec![account],
-        ..Spec::default()
-    });
+    let server = spec(Spec { accounts: vec![account], ..Spec::default() });
     let error = with_password(&server, "human@pve", "secret")
         .nodes()
         .await
         .expect_err("the provider has no second factor");
-    assert!(
-        matches!(error.kind(), Kind::SecondFactor),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::SecondFactor), "{}", describe(&error));
     assert!(error.hint().contains("API token"));
 }
 
@@ -145,25 +114,11 @@ async fn distinguishes_expired_from_invalid_tokens() {
     assert!(good.nodes().await.is_ok());
     server.expire_token("root@pam!lab");
     let error = good.nodes().await.expect_err("it has expired");
-    assert!(
-        matches!(error.kind(), Kind::Expired { .. }),
-        "{}",
-        describe(&error)
-    );
-    let error = client_with_token(&server, "root@pam!other=secret")
-        .nodes()
-        .await
-        .expect_err("it is wrong");
-    assert!(
-        matches!(error.kind(), Kind::Unauthorized { .. }),
-        "{}",
-        describe(&error)
-    );
-    assert!(
-        describe(&error).contains("no such token 'other'"),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Expired { .. }), "{}", describe(&error));
+    let error =
+        client_with_token(&server, "root@pam!other=secret").nodes().await.expect_err("it is wrong");
+    assert!(matches!(error.kind(), Kind::Unauthorized { .. }), "{}", describe(&error));
+    assert!(describe(&error).contains("no such token 'other'"), "{}", describe(&error));
 }
 
 #[tokio::test]

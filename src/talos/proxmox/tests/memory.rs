@@ -25,12 +25,8 @@ async fn a_large_upload_stays_flat() -> Outcome {
         hasher.update(&zeros);
     }
     let sha256 = hex::encode(hasher.finalize());
-    let source = Source::new(SIZE, sha256, || async {
-        Ok(tokio::io::repeat(0).take(SIZE))
-    });
-    client(&server)
-        .upload(&upload("pve01", "local", "large.iso"), &source, None)
-        .await?;
+    let source = Source::new(SIZE, sha256, || async { Ok(tokio::io::repeat(0).take(SIZE)) });
+    client(&server).upload(&upload("pve01", "local", "large.iso"), &source, None).await?;
     let peak = peak_memory();
     assert!(peak < MOST_RESIDENT, "{} MiB were resident", peak >> 20);
     Ok(())

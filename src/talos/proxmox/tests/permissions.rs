@@ -7,45 +7,25 @@ use crate::support::{
     Outcome, client, client_with_token, describe, later, noise, source, spec, upload,
 };
 
-const ALL: [Action; 4] = [
-    Action::List,
-    Action::Upload,
-    Action::Download,
-    Action::Delete,
-];
+const ALL: [Action; 4] = [Action::List, Action::Upload, Action::Download, Action::Delete];
 
 fn account() -> Account {
     Account::new("ci@pve")
-        .grant(
-            "/storage/resources",
-            &["Datastore.Audit", "Datastore.AllocateTemplate"],
-        )
+        .grant("/storage/resources", &["Datastore.Audit", "Datastore.AllocateTemplate"])
         .token("main", "secret")
 }
 
 #[tokio::test]
 async fn lists_missing_privileges_for_each_action() -> Outcome {
-    let server = spec(Spec {
-        accounts: vec![account()],
-        ..Spec::default()
-    });
+    let server = spec(Spec { accounts: vec![account()], ..Spec::default() });
     let client = client_with_token(&server, "ci@pve!main=secret");
     let missing = client.missing("pve01", "resources", &ALL).await?;
     let results: Vec<_> = missing.iter().map(ToString::to_string).collect();
     assert_eq!(
         results,
-        [
-            "Sys.AccessNetwork on /nodes/pve01",
-            "Datastore.Allocate on /storage/resources",
-        ]
+        ["Sys.AccessNetwork on /nodes/pve01", "Datastore.Allocate on /storage/resources",]
     );
-    assert_eq!(
-        client
-            .missing("pve01", "local", &[Action::List])
-            .await?
-            .len(),
-        1
-    );
+    assert_eq!(client.missing("pve01", "local", &[Action::List]).await?.len(), 1);
     Ok(())
 }
 
@@ -61,18 +41,9 @@ async fn accepts_root_and_the_legacy_privileges() -> Outcome {
         ..Spec::default()
     });
     let old = client_with_token(&server, "old@pve!main=secret");
-    assert!(
-        old.missing("pve01", "local", &[Action::Download])
-            .await?
-            .is_empty()
-    );
+    assert!(old.missing("pve01", "local", &[Action::Download]).await?.is_empty());
     let server = crate::support::server();
-    assert!(
-        client(&server)
-            .missing("pve01", "local", &ALL)
-            .await?
-            .is_empty()
-    );
+    assert!(client(&server).missing("pve01", "local", &ALL).await?.is_empty());
     Ok(())
 }
 
@@ -82,20 +53,11 @@ async fn a_separated_token_and_its_user_both_need_the_privilege() -> Outcome {
     account.tokens.push(Token {
         id: "small".to_owned(),
         secret: "secret".to_owned(),
-        grants: Some(vec![Grant::new(
-            "/storage/resources",
-            &["Datastore.Audit", "Sys.Audit"],
-        )]),
+        grants: Some(vec![Grant::new("/storage/resources", &["Datastore.Audit", "Sys.Audit"])]),
     });
-    let server = spec(Spec {
-        accounts: vec![account],
-        ..Spec::default()
-    });
+    let server = spec(Spec { accounts: vec![account], ..Spec::default() });
     let client = client_with_token(&server, "ci@pve!small=secret");
-    assert_eq!(
-        client.privileges("/storage/resources").await?,
-        ["Datastore.Audit"]
-    );
+    assert_eq!(client.privileges("/storage/resources").await?, ["Datastore.Audit"]);
     Ok(())
 }
 
@@ -112,11 +74,7 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
     server.put("pve01", "resources", "iso", "old.iso", b"old")?;
     let client = client_with_token(&server, "reader@pve!main=secret");
     let error = client
-        .upload(
-            &upload("pve01", "resources", "x.iso"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "resources", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the token is read-only");
     let Kind::Forbidden(Missing { privileges, path }) = error.kind() else {
@@ -124,11 +82,7 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
     };
     assert_eq!(privileges, &["Datastore.AllocateTemplate"]);
     assert_eq!(path, "/storage/resources");
-    assert!(
-        error
-            .hint()
-            .contains("grant Datastore.AllocateTemplate on /storage/resources")
-    );
+    assert!(error.hint().contains("grant Datastore.AllocateTemplate on /storage/resources"));
     let error = client
         .delete("pve01", "resources", ContentKind::Iso, "old.iso", later())
         .await
@@ -142,15 +96,15 @@ async fn a_denied_request_names_privilege_and_path() -> Outcome {
     // During a large upload, the 403 may be lost with the connection. The client still finds the
     // cause.
     let error = client
-        .upload(
-            &upload("pve01", "resources", "x.iso"),
-            &source(&noise(32 << 20)),
-            None,
-        )
+        .upload(&upload("pve01", "resources", "x.iso"), &source(&noise(32 << 20)), None)
         .await
         .expect_err("the token is read-only");
     assert!(
-        matches!(error.kind(), Kind::Forbidden(Missing { privileges, .. }) if privileges == &["Datastore.AllocateTemplate"]),
+        matches!(
+            error.kind(),
+            Kind::Forbidden(Missing { privileges, .. })
+                if privileges == &["Datastore.AllocateTemplate"]
+        ),
         "{}",
         describe(&error)
     );

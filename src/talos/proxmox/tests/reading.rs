@@ -21,10 +21,7 @@ async fn reads_storage_status() -> Outcome {
     assert!(!elsewhere.is_enabled && !elsewhere.is_active);
     let disks = client.storage_status("pve01", "rbd-vm").await?;
     assert!(!disks.holds(ContentKind::Iso));
-    assert_eq!(
-        client.nodes().await?.into_iter().collect::<Vec<_>>(),
-        ["pve01", "pve02", "pve03"]
-    );
+    assert_eq!(client.nodes().await?.into_iter().collect::<Vec<_>>(), ["pve01", "pve02", "pve03"]);
     Ok(())
 }
 
@@ -46,9 +43,7 @@ async fn lists_files_of_one_kind_or_all() -> Outcome {
     let all = client.list("pve01", "local", None).await?;
     let ids: Vec<_> = all.iter().map(|one| one.volume_id.as_str()).collect();
     assert_eq!(ids, ["local:import/b.qcow2", "local:iso/a.iso"]);
-    let isos = client
-        .list("pve01", "local", Some(ContentKind::Iso))
-        .await?;
+    let isos = client.list("pve01", "local", Some(ContentKind::Iso)).await?;
     assert_eq!(isos.len(), 1);
     assert_eq!((isos[0].size_bytes, isos[0].format.as_str()), (3, "iso"));
     assert!(client.list("pve02", "local", None).await?.is_empty());
@@ -71,10 +66,7 @@ async fn unknown_storages_and_nodes_are_not_found() {
     let server = server();
     let client = client(&server);
     for (node, storage) in [("pve01", "nothing"), ("pve09", "local")] {
-        let error = client
-            .storage_status(node, storage)
-            .await
-            .expect_err("unknown");
+        let error = client.storage_status(node, storage).await.expect_err("unknown");
         assert!(error.is_not_found(), "{}", describe(&error));
         let error = client.list(node, storage, None).await.expect_err("unknown");
         assert!(error.is_not_found(), "{}", describe(&error));
@@ -91,31 +83,17 @@ async fn an_offline_storage_is_an_error_and_not_empty() {
         .find("pve02", "resources", ContentKind::Iso, "x.iso")
         .await
         .expect_err("it is offline");
-    assert!(
-        matches!(error.kind(), Kind::StorageUnavailable { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::StorageUnavailable { .. }), "{}", describe(&error));
     assert!(describe(&error).contains("storage 'resources' is not online"));
 }
 
 #[tokio::test]
 async fn reports_the_reason_from_the_status_line() {
     for has_message_in_body in [false, true] {
-        let server = spec(Spec {
-            has_message_in_body,
-            ..Spec::default()
-        });
+        let server = spec(Spec { has_message_in_body, ..Spec::default() });
         server.change_storage("local", |storage| storage.is_disabled = true);
-        let error = client(&server)
-            .list("pve01", "local", None)
-            .await
-            .expect_err("it is disabled");
-        assert!(
-            describe(&error).contains("storage 'local' is disabled"),
-            "{}",
-            describe(&error)
-        );
+        let error = client(&server).list("pve01", "local", None).await.expect_err("it is disabled");
+        assert!(describe(&error).contains("storage 'local' is disabled"), "{}", describe(&error));
     }
 }
 
@@ -145,23 +123,13 @@ async fn limits_retries_and_does_not_retry_permanent_errors() {
     let client = client(&server);
     let answer = |status, reason: &str| Effect::Answer(status, reason.to_owned());
     server.fault(Fault::once("/content", answer(596, "Connection timed out")).times(99));
-    let error = client
-        .list("pve01", "local", None)
-        .await
-        .expect_err("it stays");
-    assert!(
-        describe(&error).contains("status 596: Connection timed out"),
-        "{}",
-        describe(&error)
-    );
+    let error = client.list("pve01", "local", None).await.expect_err("it stays");
+    assert!(describe(&error).contains("status 596: Connection timed out"), "{}", describe(&error));
     assert_eq!(server.count("GET", "/content"), 5);
     server.clear_faults();
     server.forget_calls();
     server.fault(Fault::once("/content", answer(500, "something is wrong")).times(99));
-    let error = client
-        .list("pve01", "local", None)
-        .await
-        .expect_err("it is thrown");
+    let error = client.list("pve01", "local", None).await.expect_err("it is thrown");
     assert!(matches!(error.kind(), Kind::Server { status: 500, .. }));
     assert_eq!(server.count("GET", "/content"), 1);
 }
@@ -171,18 +139,9 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     let server = server();
     server.stop_node("pve02");
     let direct = client(&server);
-    let error = direct
-        .list("pve02", "local", None)
-        .await
-        .expect_err("it is down");
+    let error = direct.list("pve02", "local", None).await.expect_err("it is down");
     assert!(
-        matches!(
-            error.kind(),
-            Kind::Unreachable {
-                connected: false,
-                ..
-            }
-        ),
+        matches!(error.kind(), Kind::Unreachable { connected: false, .. }),
         "{}",
         describe(&error)
     );
@@ -190,15 +149,8 @@ async fn reports_a_down_node_directly_and_through_another_node() {
     let mut settings = crate::support::settings(&server);
     settings.node_endpoints.clear();
     let through = proxmox::Client::new(settings).expect("valid settings");
-    let error = through
-        .list("pve02", "local", None)
-        .await
-        .expect_err("it is down");
-    assert!(
-        matches!(error.kind(), Kind::Server { status: 595, .. }),
-        "{}",
-        describe(&error)
-    );
+    let error = through.list("pve02", "local", None).await.expect_err("it is down");
+    assert!(matches!(error.kind(), Kind::Server { status: 595, .. }), "{}", describe(&error));
     assert!(through.list("pve03", "local", None).await.is_ok());
 }
 
@@ -209,18 +161,9 @@ async fn an_unresponsive_server_is_unreachable() {
     let mut settings = crate::support::settings(&server);
     settings.answer_timeout = std::time::Duration::from_millis(50);
     let client = proxmox::Client::new(settings).expect("valid settings");
-    let error = client
-        .storage_status("pve01", "local")
-        .await
-        .expect_err("no response");
+    let error = client.storage_status("pve01", "local").await.expect_err("no response");
     assert!(
-        matches!(
-            error.kind(),
-            Kind::Unreachable {
-                connected: true,
-                ..
-            }
-        ),
+        matches!(error.kind(), Kind::Unreachable { connected: true, .. }),
         "{}",
         describe(&error)
     );
@@ -229,19 +172,9 @@ async fn an_unresponsive_server_is_unreachable() {
 #[tokio::test]
 async fn rejects_a_response_that_is_not_json() {
     let server = server();
-    server.fault(Fault::once(
-        "/content",
-        Effect::Answer(200, "OK".to_owned()),
-    ));
-    let error = client(&server)
-        .list("pve01", "local", None)
-        .await
-        .expect_err("an empty answer");
-    assert!(
-        matches!(error.kind(), Kind::Answer { .. }),
-        "{}",
-        describe(&error)
-    );
+    server.fault(Fault::once("/content", Effect::Answer(200, "OK".to_owned())));
+    let error = client(&server).list("pve01", "local", None).await.expect_err("an empty answer");
+    assert!(matches!(error.kind(), Kind::Answer { .. }), "{}", describe(&error));
 }
 
 #[tokio::test]
@@ -253,14 +186,7 @@ async fn reports_a_size_mismatch() -> Outcome {
         .await
         .expect_err("it has another size");
     assert!(
-        matches!(
-            error.kind(),
-            Kind::Size {
-                found_bytes: 3,
-                expected_bytes: 7,
-                ..
-            }
-        ),
+        matches!(error.kind(), Kind::Size { found_bytes: 3, expected_bytes: 7, .. }),
         "{}",
         describe(&error)
     );

@@ -26,20 +26,13 @@ pub(crate) fn spec(spec: Spec) -> Server {
 
 /// Short delays with the default attempt limits.
 pub(crate) fn pace() -> Pace {
-    Pace {
-        first: Duration::from_millis(1),
-        max: Duration::from_millis(4),
-        ..Pace::default()
-    }
+    Pace { first: Duration::from_millis(1), max: Duration::from_millis(4), ..Pace::default() }
 }
 
 pub(crate) fn settings(server: &Server) -> Settings {
     let token = Credentials::Token(Secret::new(ROOT_TOKEN.to_owned()));
-    let mut settings = Settings::new(
-        server.endpoint("pve01"),
-        token,
-        Trust::CaPem(server.ca_pem().to_owned()),
-    );
+    let mut settings =
+        Settings::new(server.endpoint("pve01"), token, Trust::CaPem(server.ca_pem().to_owned()));
     settings.node_endpoints = server.endpoints();
     settings.pace = pace();
     settings

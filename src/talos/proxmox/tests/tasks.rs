@@ -15,13 +15,7 @@ async fn follows_a_slow_task_that_is_unknown_at_first() -> Outcome {
     let server = server();
     server.hide_tasks(3);
     server.slow_tasks(6);
-    client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
-        .await?;
+    client(&server).upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None).await?;
     assert_eq!(server.count("GET", "/status"), 1 + 3 + 6 + 1);
     Ok(())
 }
@@ -31,28 +25,17 @@ async fn a_task_that_stays_unknown_is_lost() {
     let server = server();
     server.hide_tasks(1000);
     let error = client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("the task is unknown");
-    assert!(
-        describe(&error).contains("has no task UPID:pve01:"),
-        "{}",
-        describe(&error)
-    );
+    assert!(describe(&error).contains("has no task UPID:pve01:"), "{}", describe(&error));
 }
 
 #[tokio::test]
 async fn a_failed_task_shows_the_end_of_its_log() -> Outcome {
     let server = server();
     server.put("pve01", "local", "iso", "x.iso", b"old")?;
-    server.end_task(
-        "imgdel",
-        TaskEnd::Late("unlink failed - Operation not permitted".to_owned()),
-    );
+    server.end_task("imgdel", TaskEnd::Late("unlink failed - Operation not permitted".to_owned()));
     let error = client(&server)
         .delete("pve01", "local", ISO, "x.iso", later())
         .await
@@ -81,13 +64,7 @@ async fn a_failed_task_shows_the_end_of_its_log() -> Outcome {
 async fn a_task_with_warnings_succeeds() -> Outcome {
     let server = server();
     server.end_task("imgcopy", TaskEnd::Late("WARNINGS: 1".to_owned()));
-    client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
-        .await?;
+    client(&server).upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None).await?;
     Ok(())
 }
 
@@ -97,13 +74,7 @@ async fn keeps_following_a_task_during_a_brief_outage() -> Outcome {
     server.slow_tasks(3);
     let answer = Effect::Answer(596, "Connection timed out".to_owned());
     server.fault(Fault::once("/tasks/", answer).times(8));
-    client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
-        .await?;
+    client(&server).upload(&upload("pve01", "local", "x.iso"), &source(b"content"), None).await?;
     Ok(())
 }
 
@@ -117,11 +88,7 @@ async fn a_deadline_reports_a_possible_partial_file() {
         .upload(&request, &source(b"content"), None)
         .await
         .expect_err("the task does not end");
-    assert!(
-        matches!(error.kind(), Kind::Deadline { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Deadline { .. }), "{}", describe(&error));
     assert!(
         describe(&error).contains("an incomplete file may remain at local:iso/x.iso"),
         "{}",
@@ -143,9 +110,7 @@ async fn dropping_the_future_does_not_stop_the_task() -> Outcome {
     waiting.abort();
     assert!(waiting.await.is_err());
     server.release_tasks();
-    let found = client(&server)
-        .read_back("pve01", "local", ISO, "x.iso", Some(7))
-        .await?;
+    let found = client(&server).read_back("pve01", "local", ISO, "x.iso", Some(7)).await?;
     assert_eq!(found.size_bytes, 7);
     Ok(())
 }
@@ -154,18 +119,10 @@ async fn dropping_the_future_does_not_stop_the_task() -> Outcome {
 async fn does_not_delete_a_missing_file() -> Outcome {
     let server = server();
     let client = client(&server);
-    assert!(
-        !client
-            .delete("pve01", "local", ISO, "x.iso", later())
-            .await?
-    );
+    assert!(!client.delete("pve01", "local", ISO, "x.iso", later()).await?);
     assert_eq!(server.count("DELETE", ""), 0);
     server.put("pve01", "local", "iso", "x.iso", b"old")?;
-    assert!(
-        client
-            .delete("pve01", "local", ISO, "x.iso", later())
-            .await?
-    );
+    assert!(client.delete("pve01", "local", ISO, "x.iso", later()).await?);
     assert!(server.files().is_empty());
     Ok(())
 }

@@ -31,14 +31,8 @@ async fn trusts_a_ca_pinned_fingerprints_or_any_certificate() -> Outcome {
 #[tokio::test]
 async fn reports_the_actual_fingerprint_and_does_not_retry() {
     let server = server();
-    let client = trusting(
-        &server,
-        Trust::Fingerprints(vec![fingerprint(&server, "pve02")]),
-    );
-    let error = client
-        .storage_status("pve01", "local")
-        .await
-        .expect_err("it is another");
+    let client = trusting(&server, Trust::Fingerprints(vec![fingerprint(&server, "pve02")]));
+    let error = client.storage_status("pve01", "local").await.expect_err("it is another");
     let presented = fingerprint(&server, "pve01");
     assert!(
         matches!(error.kind(), Kind::Fingerprint { presented: found } if *found == presented),
@@ -55,13 +49,12 @@ async fn reports_the_fingerprint_of_an_untrusted_certificate() {
     let server = server();
     let other = crate::support::server();
     for trust in [Trust::SystemRoots, Trust::CaPem(other.ca_pem().to_owned())] {
-        let error = trusting(&server, trust)
-            .nodes()
-            .await
-            .expect_err("the CA is not trusted");
+        let error = trusting(&server, trust).nodes().await.expect_err("the CA is not trusted");
         let presented = fingerprint(&server, "pve01");
         assert!(
-            matches!(error.kind(), Kind::Certificate { presented: found, .. } if *found == presented),
+            matches!(
+                error.kind(), Kind::Certificate { presented: found, .. } if *found == presented
+            ),
             "{}",
             describe(&error)
         );
@@ -77,11 +70,7 @@ fn rejects_invalid_settings_before_connecting() {
         let mut settings = settings.clone();
         change(&mut settings);
         let error = Client::new(settings).expect_err("it cannot work");
-        assert!(
-            matches!(error.kind(), Kind::Settings { .. }),
-            "{}",
-            describe(&error)
-        );
+        assert!(matches!(error.kind(), Kind::Settings { .. }), "{}", describe(&error));
         describe(&error)
     };
     assert!(refused(&|settings| settings.endpoint = "pve01:8006".to_owned()).contains("https://"));

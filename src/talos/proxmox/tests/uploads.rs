@@ -18,9 +18,8 @@ async fn uploads_a_file_and_leaves_no_temporary_file() -> Outcome {
     std::fs::write(&path, &bytes)?;
     let source = Source::file(&path, sha256(&bytes)).await?;
     assert_eq!(source.sha256(), sha256(&bytes));
-    let volume = client(&server)
-        .upload(&upload("pve02", "local", "talos.iso"), &source, None)
-        .await?;
+    let volume =
+        client(&server).upload(&upload("pve02", "local", "talos.iso"), &source, None).await?;
     assert_eq!(volume.volume_id, "local:iso/talos.iso");
     assert_eq!(volume.size_bytes, bytes.len() as u64);
     let there = server.path("pve02", "local", "iso", "talos.iso");
@@ -36,9 +35,7 @@ async fn uploads_content_that_resembles_multipart() -> Outcome {
     for bytes in [&b""[..], b"\r\n", b"\n", b"x\r\n\r\n", tail] {
         let mut request = upload("pve01", "local", "x.iso");
         request.is_replacing = true;
-        client(&server)
-            .upload(&request, &source(bytes), None)
-            .await?;
+        client(&server).upload(&request, &source(bytes), None).await?;
         assert_eq!(read(&server.path("pve01", "local", "iso", "x.iso")), bytes);
     }
     Ok(())
@@ -48,11 +45,7 @@ async fn uploads_content_that_resembles_multipart() -> Outcome {
 async fn normalises_the_file_name() -> Outcome {
     let server = server();
     let volume = client(&server)
-        .upload(
-            &upload("pve01", "local", "dir/größe \"1\".ISO"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "local", "dir/größe \"1\".ISO"), &source(b"content"), None)
         .await?;
     assert_eq!(volume.volume_id, "local:iso/gr__e__1_.ISO");
     Ok(())
@@ -62,18 +55,10 @@ async fn normalises_the_file_name() -> Outcome {
 async fn rejects_an_invalid_name_without_a_request() {
     let server = server();
     let error = client(&server)
-        .upload(
-            &upload("pve01", "local", "image.raw.xz"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "local", "image.raw.xz"), &source(b"content"), None)
         .await
         .expect_err("it is no boot image");
-    assert!(
-        matches!(error.kind(), Kind::Name { .. }),
-        "{}",
-        describe(&error)
-    );
+    assert!(matches!(error.kind(), Kind::Name { .. }), "{}", describe(&error));
     assert!(server.calls().is_empty());
 }
 
@@ -82,9 +67,7 @@ async fn uploads_disk_images() -> Outcome {
     let server = server();
     let mut request = upload("pve01", "resources", "disk.qcow2");
     request.content = ContentKind::Import;
-    let volume = client(&server)
-        .upload(&request, &source(b"disk"), None)
-        .await?;
+    let volume = client(&server).upload(&request, &source(b"disk"), None).await?;
     assert_eq!(
         (volume.volume_id.as_str(), volume.format.as_str()),
         ("resources:import/disk.qcow2", "qcow2")
@@ -98,18 +81,9 @@ async fn overwrites_a_file_only_if_allowed() -> Outcome {
     let path = server.put("pve01", "local", "iso", "x.iso", b"old")?;
     let client = client(&server);
     let mut request = upload("pve01", "local", "x.iso");
-    let error = client
-        .upload(&request, &source(b"content"), None)
-        .await
-        .expect_err("it exists");
+    let error = client.upload(&request, &source(b"content"), None).await.expect_err("it exists");
     assert!(
-        matches!(
-            error.kind(),
-            Kind::Exists {
-                size_bytes: Some(3),
-                ..
-            }
-        ),
+        matches!(error.kind(), Kind::Exists { size_bytes: Some(3), .. }),
         "{}",
         describe(&error)
     );
@@ -127,17 +101,8 @@ async fn uploads_through_another_node() -> Outcome {
     let mut settings = settings(&server);
     settings.node_endpoints.clear();
     let client = proxmox::Client::new(settings)?;
-    client
-        .upload(
-            &upload("pve03", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
-        .await?;
-    assert_eq!(
-        read(&server.path("pve03", "local", "iso", "x.iso")),
-        b"content"
-    );
+    client.upload(&upload("pve03", "local", "x.iso"), &source(b"content"), None).await?;
+    assert_eq!(read(&server.path("pve03", "local", "iso", "x.iso")), b"content");
     assert!(server.calls().iter().all(|call| call.node == "pve01"));
     Ok(())
 }
@@ -145,13 +110,7 @@ async fn uploads_through_another_node() -> Outcome {
 #[tokio::test]
 async fn uses_the_nodes_own_endpoint_if_configured() -> Outcome {
     let server = server();
-    client(&server)
-        .upload(
-            &upload("pve03", "local", "x.iso"),
-            &source(b"content"),
-            None,
-        )
-        .await?;
+    client(&server).upload(&upload("pve03", "local", "x.iso"), &source(b"content"), None).await?;
     assert!(server.calls().iter().all(|call| call.node == "pve03"));
     Ok(())
 }
@@ -161,11 +120,7 @@ async fn waits_for_a_delayed_listing() -> Outcome {
     let server = server();
     server.lag_listings(5);
     client(&server)
-        .upload(
-            &upload("pve01", "resources", "x.iso"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "resources", "x.iso"), &source(b"content"), None)
         .await?;
     Ok(())
 }
@@ -175,11 +130,7 @@ async fn reports_a_file_that_is_never_listed() {
     let server = server();
     server.lag_listings(1000);
     let error = client(&server)
-        .upload(
-            &upload("pve01", "resources", "x.iso"),
-            &source(b"content"),
-            None,
-        )
+        .upload(&upload("pve01", "resources", "x.iso"), &source(b"content"), None)
         .await
         .expect_err("it is not listed");
     assert!(
@@ -199,19 +150,12 @@ async fn reports_progress_up_to_the_full_size() -> Outcome {
     };
     let bytes = noise(2 << 20);
     client(&server)
-        .upload(
-            &upload("pve01", "local", "x.iso"),
-            &source(&bytes),
-            Some(watch),
-        )
+        .upload(&upload("pve01", "local", "x.iso"), &source(&bytes), Some(watch))
         .await?;
     let reports = reports.lock().expect("one watcher");
     let last = reports.last().expect("something");
     assert_eq!((last.done_bytes, last.total_bytes), (2 << 20, 2 << 20));
-    assert_eq!(
-        (last.node.as_str(), last.storage.as_str()),
-        ("pve01", "local")
-    );
+    assert_eq!((last.node.as_str(), last.storage.as_str()), ("pve01", "local"));
     assert!(reports.is_sorted_by_key(|progress| progress.done_bytes));
     Ok(())
 }
@@ -228,42 +172,20 @@ async fn checks_the_storage_before_sending_data() {
             ContentKind::Iso,
             "7 bytes are needed on storage local of node pve01, but 3 are free",
         ),
-        (
-            "isos",
-            ContentKind::Iso,
-            "storage isos on node pve01 is unavailable: it is not active",
-        ),
-        (
-            "isos",
-            ContentKind::Import,
-            "storage isos does not allow content type import",
-        ),
-        (
-            "rbd-vm",
-            ContentKind::Iso,
-            "storage rbd-vm does not allow content type iso",
-        ),
-        (
-            "nothing",
-            ContentKind::Iso,
-            "storage nothing does not exist",
-        ),
+        ("isos", ContentKind::Iso, "storage isos on node pve01 is unavailable: it is not active"),
+        ("isos", ContentKind::Import, "storage isos does not allow content type import"),
+        ("rbd-vm", ContentKind::Iso, "storage rbd-vm does not allow content type iso"),
+        ("nothing", ContentKind::Iso, "storage nothing does not exist"),
     ] {
         let mut upload = upload("pve01", storage, "x.iso");
         if content == ContentKind::Import {
             upload.file_name = "x.qcow2".to_owned();
         }
         upload.content = content;
-        let error = client
-            .upload(&upload, &source(b"content"), None)
-            .await
-            .expect_err("it cannot take it");
+        let error =
+            client.upload(&upload, &source(b"content"), None).await.expect_err("it cannot take it");
         assert!(describe(&error).contains(expected), "{}", describe(&error));
-        assert!(
-            describe(&error).starts_with("failed to upload x."),
-            "{}",
-            describe(&error)
-        );
+        assert!(describe(&error).starts_with("failed to upload x."), "{}", describe(&error));
     }
     assert_eq!(server.received_bytes(), 0);
 }
@@ -272,10 +194,7 @@ type Change = fn(&proxmox_server::Server);
 
 #[tokio::test]
 async fn server_side_rejections_map_to_the_same_kinds() {
-    let server = spec(Spec {
-        has_message_in_body: true,
-        ..Spec::default()
-    });
+    let server = spec(Spec { has_message_in_body: true, ..Spec::default() });
     // The source is opened between the check and the upload, so it can change the server in
     // between.
     let server = Arc::new(server);
@@ -326,10 +245,7 @@ async fn reports_the_final_size_of_a_file_that_another_upload_is_copying() -> Ou
     let [first, second] = [client(&server), client(&server)];
     server.hold_tasks();
     let later = async {
-        until("the copy task runs", || {
-            server.count("GET", "/tasks/UPID") > 0
-        })
-        .await;
+        until("the copy task runs", || server.count("GET", "/tasks/UPID") > 0).await;
         let file = server.path("pve01", "local", "iso", "x.iso");
         std::fs::create_dir_all(file.parent().expect("a directory")).expect("a storage");
         std::fs::write(file, &bytes[..400]).expect("a storage");
@@ -344,13 +260,7 @@ async fn reports_the_final_size_of_a_file_that_another_upload_is_copying() -> Ou
     uploaded?;
     let error = refused.expect_err("the file exists");
     assert!(
-        matches!(
-            error.kind(),
-            Kind::Exists {
-                size_bytes: Some(1000),
-                ..
-            }
-        ),
+        matches!(error.kind(), Kind::Exists { size_bytes: Some(1000), .. }),
         "{}",
         describe(&error)
     );

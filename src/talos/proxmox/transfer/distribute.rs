@@ -82,10 +82,7 @@ pub async fn distribute(
                 shared.entry(target.storage).or_default().push(target.node);
             }
             Ok(_) => unshared.push(target),
-            Err(error) => outcomes.push(Outcome {
-                target,
-                result: Err(error),
-            }),
+            Err(error) => outcomes.push(Outcome { target, result: Err(error) }),
         }
     }
     let single = unshared.into_iter().map(async |target| {
@@ -99,10 +96,7 @@ pub async fn distribute(
     let (single, groups) = futures::future::join(join_all(single), join_all(groups)).await;
     outcomes.extend(single.into_iter().chain(groups).flatten());
     let place = |outcome: &Outcome| {
-        distribution
-            .targets
-            .iter()
-            .position(|target| *target == outcome.target)
+        distribution.targets.iter().position(|target| *target == outcome.target)
     };
     outcomes.sort_by_key(place);
     outcomes
@@ -118,20 +112,14 @@ async fn group(
     watch: Option<Watch>,
 ) -> Vec<Outcome> {
     let outcome = |node: &str, result| Outcome {
-        target: Target {
-            node: node.to_owned(),
-            storage: storage.to_owned(),
-        },
+        target: Target { node: node.to_owned(), storage: storage.to_owned() },
         result,
     };
     let mut outcomes = Vec::new();
     let mut nodes = nodes.into_iter();
     let mut through = None;
     while let Some(node) = nodes.next() {
-        let target = Target {
-            node: node.clone(),
-            storage: storage.to_owned(),
-        };
+        let target = Target { node: node.clone(), storage: storage.to_owned() };
         let result = send(client, distribution, &target, watch.clone()).await;
         match &result {
             Ok(placed) => through = Some(placed.clone()),
@@ -155,16 +143,11 @@ async fn group(
     };
     let others = nodes.map(async |node| {
         let size_bytes = Some(placed.volume.size_bytes);
-        let Distribution {
-            content, file_name, ..
-        } = distribution;
+        let Distribution { content, file_name, .. } = distribution;
         let result = client
             .read_back(&node, storage, *content, file_name, size_bytes)
             .await
-            .map(|volume| Placed {
-                volume,
-                through: placed.through.clone(),
-            });
+            .map(|volume| Placed { volume, through: placed.through.clone() });
         outcome(&node, result)
     });
     outcomes.extend(join_all(others).await);
@@ -188,12 +171,7 @@ async fn send(
 ) -> Result<Placed, Error> {
     let Target { node, storage } = target.clone();
     let through = node.clone();
-    let Distribution {
-        content,
-        file_name,
-        deadline,
-        ..
-    } = distribution.clone();
+    let Distribution { content, file_name, deadline, .. } = distribution.clone();
     let volume = match &distribution.transfer {
         Transfer::Upload(source) => {
             let upload = Upload {
@@ -207,11 +185,7 @@ async fn send(
             };
             client.upload(&upload, source, watch).await?
         }
-        Transfer::Download {
-            url,
-            sha256,
-            size_bytes,
-        } => {
+        Transfer::Download { url, sha256, size_bytes } => {
             let download = Download {
                 node: node.clone(),
                 storage: storage.clone(),

@@ -49,25 +49,19 @@ impl Client {
         watch: Option<Watch>,
     ) -> Result<Volume, Error> {
         let Download { node, storage, .. } = download;
-        let operation = format!(
-            "download {} to storage {storage} on node {node}",
-            download.file_name
-        );
+        let operation =
+            format!("download {} to storage {storage} on node {node}", download.file_name);
         let is_started = AtomicBool::new(false);
         let work = self.run_download(download, &operation, watch, &is_started);
-        timeout_at(download.deadline, work)
-            .await
-            .unwrap_or_else(|_| {
-                let kind = Kind::Deadline {
-                    waiting_for: "the download".to_owned(),
-                };
-                let error = self.error(&operation, Some(node), kind);
-                Err(if is_started.load(Ordering::Relaxed) {
-                    error.with_leftover(Leftover::Unknown(download.volume_id()))
-                } else {
-                    error
-                })
+        timeout_at(download.deadline, work).await.unwrap_or_else(|_| {
+            let kind = Kind::Deadline { waiting_for: "the download".to_owned() };
+            let error = self.error(&operation, Some(node), kind);
+            Err(if is_started.load(Ordering::Relaxed) {
+                error.with_leftover(Leftover::Unknown(download.volume_id()))
+            } else {
+                error
             })
+        })
     }
 
     async fn run_download(
@@ -77,25 +71,11 @@ impl Client {
         watch: Option<Watch>,
         is_started: &AtomicBool,
     ) -> Result<Volume, Error> {
-        let Download {
-            node,
-            storage,
-            content,
-            file_name,
-            ..
-        } = download;
+        let Download { node, storage, content, file_name, .. } = download;
         let failed = |kind| self.error(operation, Some(node), kind);
-        name::check_file_name(*content, file_name).map_err(|source| {
-            failed(Kind::Name {
-                name: file_name.clone(),
-                source,
-            })
-        })?;
-        let subject = Subject {
-            node,
-            storage,
-            content: Some(*content),
-        };
+        name::check_file_name(*content, file_name)
+            .map_err(|source| failed(Kind::Name { name: file_name.clone(), source }))?;
+        let subject = Subject { node, storage, content: Some(*content) };
         let name = name::normalise_file_name(file_name);
         let mut fields = vec![
             ("content", content.as_str()),
@@ -108,9 +88,7 @@ impl Client {
             fields.push(("checksum-algorithm", "sha256"));
         }
         let segments = ["nodes", node, "storage", storage, "download-url"];
-        let call = Call::new(Method::POST, operation, &segments)
-            .subject(subject)
-            .form(&fields);
+        let call = Call::new(Method::POST, operation, &segments).subject(subject).form(&fields);
         let upid: Upid = self.write(&call).await?.read().map_err(failed)?;
         is_started.store(true, Ordering::Relaxed);
         let percent = |percent: u8| {
@@ -126,9 +104,8 @@ impl Client {
         self.follow_with(&upid, download.deadline, percent)
             .await
             .map_err(|error| self.classify(error, download, subject).operation(operation))?;
-        let volume = self
-            .read_back(node, storage, *content, file_name, download.size_bytes)
-            .await?;
+        let volume =
+            self.read_back(node, storage, *content, file_name, download.size_bytes).await?;
         info!("downloaded {} to {storage} on {node}", volume.volume_id);
         Ok(volume)
     }
@@ -140,10 +117,7 @@ impl Client {
         };
         // For an existing file with a different checksum, the message ends with "aborting".
         let kind = if refusal::is_refusal_to_override(status) {
-            Some(Kind::Exists {
-                volume_id: download.volume_id(),
-                size_bytes: None,
-            })
+            Some(Kind::Exists { volume_id: download.volume_id(), size_bytes: None })
         } else {
             refusal::of_task(status, log, subject)
         };

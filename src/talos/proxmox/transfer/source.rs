@@ -44,9 +44,7 @@ impl Source {
     pub async fn file(path: &Path, sha256: impl Into<String>) -> io::Result<Self> {
         let size_bytes = tokio::fs::metadata(path).await?.len();
         let path = path.to_owned();
-        Ok(Self::new(size_bytes, sha256, move || {
-            File::open(path.clone())
-        }))
+        Ok(Self::new(size_bytes, sha256, move || File::open(path.clone())))
     }
 
     pub fn size_bytes(&self) -> u64 {

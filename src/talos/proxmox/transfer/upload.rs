@@ -123,8 +123,7 @@ impl Transfer<'_> {
     }
 
     fn failed(&self, kind: Kind) -> Error {
-        self.client
-            .error(&self.operation, Some(&self.upload.node), kind)
+        self.client.error(&self.operation, Some(&self.upload.node), kind)
     }
 
     fn subject(&self) -> Subject<'_> {
@@ -136,30 +135,14 @@ impl Transfer<'_> {
     }
 
     async fn find(&self) -> Result<Option<Volume>, Error> {
-        let Upload {
-            node,
-            storage,
-            content,
-            file_name,
-            ..
-        } = self.upload;
+        let Upload { node, storage, content, file_name, .. } = self.upload;
         self.client.find(node, storage, *content, file_name).await
     }
 
     async fn place(&self) -> Result<Volume, Error> {
-        let Upload {
-            node,
-            storage,
-            content,
-            file_name,
-            ..
-        } = self.upload;
-        name::check_file_name(*content, file_name).map_err(|source| {
-            self.failed(Kind::Name {
-                name: file_name.clone(),
-                source,
-            })
-        })?;
+        let Upload { node, storage, content, file_name, .. } = self.upload;
+        name::check_file_name(*content, file_name)
+            .map_err(|source| self.failed(Kind::Name { name: file_name.clone(), source }))?;
         let size_bytes = self.source.size_bytes();
         // Check now what Proxmox would reject only after receiving the whole file.
         let status = self
@@ -167,15 +150,11 @@ impl Transfer<'_> {
             .storage_status(node, storage)
             .await
             .map_err(|error| error.operation(&self.operation))?;
-        status
-            .check(node, storage, *content, 0, 0)
-            .map_err(|kind| self.failed(kind))?;
+        status.check(node, storage, *content, 0, 0).map_err(|kind| self.failed(kind))?;
         let before = if self.upload.is_replacing {
             self.find().await?
         } else {
-            self.client
-                .find_settled(node, storage, *content, file_name, size_bytes)
-                .await?
+            self.client.find_settled(node, storage, *content, file_name, size_bytes).await?
         };
         if let Some(volume) = &before
             && !self.upload.is_replacing
@@ -199,7 +178,13 @@ impl Transfer<'_> {
             };
             if restarts < self.upload.restarts && error.is_transient() {
                 restarts += 1;
-                warn!(node, storage, attempt = restarts, error = %error.kind(), "restarting the upload");
+                warn!(
+                    node,
+                    storage,
+                    attempt = restarts,
+                    error = %error.kind(),
+                    "restarting the upload"
+                );
                 delays.wait().await;
                 self.wait_for_copy_tasks().await;
                 continue;
@@ -207,9 +192,7 @@ impl Transfer<'_> {
             let left = self.clean_up(before.as_ref()).await;
             return Err(error.with_leftover(left));
         }
-        self.client
-            .read_back(node, storage, *content, file_name, Some(size_bytes))
-            .await
+        self.client.read_back(node, storage, *content, file_name, Some(size_bytes)).await
     }
 
     /// One transfer and its task.
@@ -236,11 +219,8 @@ impl Transfer<'_> {
         loop {
             let auth = self.client.auth(Some(node), refused.as_ref()).await?;
             let meter = Arc::new(Meter::default());
-            let reader = self
-                .source
-                .open()
-                .await
-                .map_err(|error| self.failed(source_kind(error)))?;
+            let reader =
+                self.source.open().await.map_err(|error| self.failed(source_kind(error)))?;
             let body = FileBody::new(
                 self.upload.content,
                 &name::normalise_file_name(&self.upload.file_name),
@@ -249,9 +229,7 @@ impl Transfer<'_> {
                 reader,
                 Arc::clone(&meter),
             );
-            let sending = self
-                .client
-                .send_file(node, &path, &auth, body, self.subject());
+            let sending = self.client.send_file(node, &path, &auth, body, self.subject());
             let result = self.watched(sending, &meter).await;
             match result {
                 Ok(Ok(answer)) => {
@@ -330,21 +308,14 @@ impl Transfer<'_> {
             return source_kind(error);
         }
         match kind {
-            Kind::Unreachable {
-                message,
-                connected: true,
-            } => {
+            Kind::Unreachable { message, connected: true } => {
                 let sent_bytes = meter.sent_bytes();
                 let total_bytes = self.source.size_bytes();
                 if sent_bytes == total_bytes {
                     self.was_fully_sent.store(true, Ordering::Relaxed);
                     self.may_be_copying.store(true, Ordering::Relaxed);
                 }
-                Kind::Interrupted {
-                    sent_bytes,
-                    total_bytes,
-                    message,
-                }
+                Kind::Interrupted { sent_bytes, total_bytes, message }
             }
             other => other,
         }
@@ -353,21 +324,14 @@ impl Transfer<'_> {
     /// A server that rejects an upload responds early and closes the connection, which often loses
     /// the response. Querying the storage finds the cause, and also renews an expired ticket.
     async fn find_rejection(&self) -> Result<(), Error> {
-        let Upload {
-            node,
-            storage,
-            content,
-            ..
-        } = self.upload;
+        let Upload { node, storage, content, .. } = self.upload;
         let result = self.client.storage_status(node, storage).await;
         let status = match result {
             Ok(status) => status,
             Err(error) if error.is_transient() => return Ok(()),
             Err(error) => return Err(error.operation(&self.operation)),
         };
-        status
-            .check(node, storage, *content, 0, 0)
-            .map_err(|kind| self.failed(kind))?;
+        status.check(node, storage, *content, 0, 0).map_err(|kind| self.failed(kind))?;
         let missing = self.client.missing(node, storage, &[Action::Upload]).await;
         match missing.unwrap_or_default().pop() {
             None => Ok(()),
@@ -425,22 +389,16 @@ impl Transfer<'_> {
     }
 
     async fn remove(&self) -> Leftover {
-        let Upload {
-            node,
-            storage,
-            content,
-            file_name,
-            ..
-        } = self.upload;
+        let Upload { node, storage, content, file_name, .. } = self.upload;
         let deadline = Instant::now() + CLEANUP_TIMEOUT;
-        match self
-            .client
-            .delete(node, storage, *content, file_name, deadline)
-            .await
-        {
+        match self.client.delete(node, storage, *content, file_name, deadline).await {
             Ok(_) => Leftover::Removed(self.volume_id.clone()),
             Err(error) => {
-                warn!(error = %error.kind(), volume_id = %self.volume_id, "cannot delete the incomplete file");
+                warn!(
+                    error = %error.kind(),
+                    volume_id = %self.volume_id,
+                    "cannot delete the incomplete file"
+                );
                 Leftover::Remains(self.volume_id.clone())
             }
         }
@@ -448,7 +406,5 @@ impl Transfer<'_> {
 }
 
 fn source_kind(error: std::io::Error) -> Kind {
-    Kind::Source {
-        source: Arc::new(error),
-    }
+    Kind::Source { source: Arc::new(error) }
 }

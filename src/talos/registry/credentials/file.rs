@@ -23,7 +23,9 @@ pub enum CredentialsFileError {
         /// Never includes the file's content.
         reason: String,
     },
-    #[error("the `auth` value of entry {entry:?} in {} is not user:password in base64", path.display())]
+    #[error(
+        "the `auth` value of entry {entry:?} in {} is not user:password in base64", path.display()
+    )]
     Auth {
         path: PathBuf,
         /// The key below `auths`.
@@ -92,20 +94,13 @@ impl File {
         path: &std::path::Path,
     ) -> Result<Vec<Source>, CredentialsFileError> {
         let host = repository.host();
-        let key = if is_docker_hub(host) {
-            DOCKER_HUB
-        } else {
-            host
-        };
+        let key = if is_docker_hub(host) { DOCKER_HUB } else { host };
         let mut sources = Vec::new();
         let own = self.helpers.iter().find(|(entry, _)| is_host(entry, host));
         if let Some(name) = own.map(|(_, name)| name).or(self.store.as_ref())
             && !name.is_empty()
         {
-            sources.push(Source::Helper {
-                name: name.clone(),
-                key: key.to_owned(),
-            });
+            sources.push(Source::Helper { name: name.clone(), key: key.to_owned() });
         }
         let entry = self
             .auths
@@ -136,13 +131,9 @@ impl Entry {
             return Ok(Some(Credentials::Bearer(token.clone())));
         }
         if let Some(auth) = self.auth.as_ref().filter(filled) {
-            let refused = || CredentialsFileError::Auth {
-                path: path.to_owned(),
-                entry: name.to_owned(),
-            };
-            let decoded = STANDARD
-                .decode(auth.expose().trim())
-                .map_err(|_| refused())?;
+            let refused =
+                || CredentialsFileError::Auth { path: path.to_owned(), entry: name.to_owned() };
+            let decoded = STANDARD.decode(auth.expose().trim()).map_err(|_| refused())?;
             let decoded = Zeroizing::new(String::from_utf8(decoded).map_err(|_| refused())?);
             let (user, password) = decoded.split_once(':').ok_or_else(refused)?;
             return Ok(Some(Credentials::Basic {
@@ -152,10 +143,7 @@ impl Entry {
             }));
         }
         if let (Some(user), Some(password)) = (&self.username, &self.password) {
-            return Ok(Some(Credentials::Basic {
-                user: user.clone(),
-                password: password.clone(),
-            }));
+            return Ok(Some(Credentials::Basic { user: user.clone(), password: password.clone() }));
         }
         Ok(None)
     }
@@ -187,10 +175,7 @@ fn covers(entry: &str, repository: &Repository) -> bool {
     is_host(entry, repository.host())
         && (namespace.is_empty()
             || repository.name() == namespace
-            || repository
-                .name()
-                .strip_prefix(namespace)
-                .is_some_and(|rest| rest.starts_with('/')))
+            || repository.name().strip_prefix(namespace).is_some_and(|rest| rest.starts_with('/')))
 }
 
 #[cfg(test)]
@@ -202,15 +187,11 @@ mod tests {
     fn sources(json: &str, repository: &str) -> Vec<Source> {
         let file = File::parse(json.as_bytes(), Path::new("config.json")).expect("a file");
         let repository = repository.parse().expect("a repository");
-        file.sources(&repository, Path::new("config.json"))
-            .expect("answers")
+        file.sources(&repository, Path::new("config.json")).expect("answers")
     }
 
     fn basic(user: &str, password: &str) -> Source {
-        Source::Stored(Credentials::Basic {
-            user: user.into(),
-            password: Secret::new(password),
-        })
+        Source::Stored(Credentials::Basic { user: user.into(), password: Secret::new(password) })
     }
 
     #[test]
@@ -251,14 +232,8 @@ mod tests {
     #[test]
     fn prefers_the_hosts_helper_to_the_default_one() {
         let json = r#"{"credHelpers": {"a.example": "own"}, "credsStore": "common", "auths": {"a.example": {"auth": "dTpw"}}}"#;
-        let helper = |name: &str, key: &str| Source::Helper {
-            name: name.into(),
-            key: key.into(),
-        };
-        assert_eq!(
-            sources(json, "a.example/x"),
-            [helper("own", "a.example"), basic("u", "p")]
-        );
+        let helper = |name: &str, key: &str| Source::Helper { name: name.into(), key: key.into() };
+        assert_eq!(sources(json, "a.example/x"), [helper("own", "a.example"), basic("u", "p")]);
         assert_eq!(sources(json, "docker.io/x"), [helper("common", DOCKER_HUB)]);
     }
 

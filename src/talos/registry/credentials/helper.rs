@@ -54,10 +54,7 @@ async fn run(
     program: String,
     key: &str,
 ) -> Result<Option<Credentials>, HelperError> {
-    let start = |source| HelperError::Start {
-        program: program.clone(),
-        source,
-    };
+    let start = |source| HelperError::Start { program: program.clone(), source };
     let mut child = command
         .arg("get")
         .stdin(Stdio::piped())
@@ -75,9 +72,7 @@ async fn run(
     };
     let output = timeout(TIMEOUT, work)
         .await
-        .map_err(|_| HelperError::TimedOut {
-            program: program.clone(),
-        })?
+        .map_err(|_| HelperError::TimedOut { program: program.clone() })?
         .map_err(start)?;
     if !output.status.success() {
         let output_text = [&output.stdout[..], &output.stderr[..]].concat();
@@ -88,12 +83,7 @@ async fn run(
         return Err(HelperError::Failed {
             program,
             status: output.status,
-            message: output_text
-                .trim()
-                .lines()
-                .next()
-                .unwrap_or_default()
-                .to_owned(),
+            message: output_text.trim().lines().next().unwrap_or_default().to_owned(),
         });
     }
     let stdout = zeroize::Zeroizing::new(output.stdout);
@@ -102,10 +92,7 @@ async fn run(
     Ok(Some(if answer.username == TOKEN_USER {
         Credentials::Identity(answer.secret)
     } else {
-        Credentials::Basic {
-            user: answer.username,
-            password: answer.secret,
-        }
+        Credentials::Basic { user: answer.username, password: answer.secret }
     }))
 }
 
@@ -123,17 +110,12 @@ mod tests {
     #[tokio::test]
     async fn writes_the_key_to_stdin_and_parses_the_output() {
         let script = r#"read key; echo "{\"ServerURL\":\"$key\",\"Username\":\"$1 $key\",\"Secret\":\"s\"}""#;
-        let known = Credentials::Basic {
-            user: "get a.example".to_owned(),
-            password: Secret::new("s"),
-        };
+        let known =
+            Credentials::Basic { user: "get a.example".to_owned(), password: Secret::new("s") };
         assert_eq!(run_script(script).await.expect("a response"), Some(known));
         let script = r#"echo '{"Username":"<token>","Secret":"t"}'"#;
         let identity = Credentials::Identity(Secret::new("t"));
-        assert_eq!(
-            run_script(script).await.expect("a response"),
-            Some(identity)
-        );
+        assert_eq!(run_script(script).await.expect("a response"), Some(identity));
     }
 
     #[tokio::test]

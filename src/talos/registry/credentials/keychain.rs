@@ -30,11 +30,7 @@ impl Keychain {
 
     /// Uses this Docker or Podman credentials file, which must exist.
     pub fn file(path: impl Into<PathBuf>) -> Self {
-        Self {
-            explicit: BTreeMap::new(),
-            files: vec![path.into()],
-            is_named: true,
-        }
+        Self { explicit: BTreeMap::new(), files: vec![path.into()], is_named: true }
     }
 
     /// Uses the default files of Docker and Podman, located through the environment.
@@ -42,9 +38,7 @@ impl Keychain {
         Self {
             explicit: BTreeMap::new(),
             files: default_paths(|name| {
-                std::env::var_os(name)
-                    .filter(|value| !value.is_empty())
-                    .map(PathBuf::from)
+                std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
             }),
             is_named: false,
         }
@@ -92,10 +86,7 @@ impl Keychain {
                 File::parse(text.as_bytes(), path).map(Some)
             }
             Err(error) if !self.is_named && error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(CredentialsFileError::Read {
-                path: path.to_owned(),
-                source,
-            }),
+            Err(source) => Err(CredentialsFileError::Read { path: path.to_owned(), source }),
         }
     }
 }
@@ -129,10 +120,7 @@ mod tests {
             let (_, value) = variables.iter().find(|(known, _)| *known == name)?;
             Some(PathBuf::from(value))
         });
-        default_paths
-            .into_iter()
-            .map(|path| path.display().to_string())
-            .collect()
+        default_paths.into_iter().map(|path| path.display().to_string()).collect()
     }
 
     #[test]
@@ -150,12 +138,7 @@ mod tests {
         ];
         assert_eq!(
             found(&all),
-            [
-                "/d/config.json",
-                "/a.json",
-                "/r/containers/auth.json",
-                "/c/containers/auth.json"
-            ]
+            ["/d/config.json", "/a.json", "/r/containers/auth.json", "/c/containers/auth.json"]
         );
         assert!(found(&[]).is_empty());
     }
@@ -166,20 +149,14 @@ mod tests {
         let path = directory.path().join("config.json");
         let repository: Repository = "a.example/x".parse().expect("a repository");
         let error = Keychain::file(&path).credentials(&repository).await;
-        assert!(matches!(
-            error,
-            Err(CredentialsError::File(CredentialsFileError::Read { .. }))
-        ));
+        assert!(matches!(error, Err(CredentialsError::File(CredentialsFileError::Read { .. }))));
         std::fs::write(&path, r#"{"auths": {"a.example": {"auth": "dTpw"}}}"#).expect("written");
         let keychain = Keychain::file(&path);
         let from_file = keychain.credentials(&repository).await.expect("read");
         assert_eq!(from_file.who(), "user \"u\"");
         let explicit = Credentials::Bearer(Secret::new("t"));
         let keychain = keychain.with("a.example", explicit.clone());
-        assert_eq!(
-            keychain.credentials(&repository).await.expect("given"),
-            explicit
-        );
+        assert_eq!(keychain.credentials(&repository).await.expect("given"), explicit);
         let anonymous = Keychain::anonymous().credentials(&repository).await;
         assert_eq!(anonymous.expect("no credentials"), Credentials::Anonymous);
     }

@@ -106,9 +106,8 @@ fn layer(store: &Store, name: &str) -> Result<(Descriptor, Content), ImageError>
     };
     // Tools based on go-containerregistry, such as the Talos imager, name a layer by its compressed
     // digest.
-    let named = name
-        .strip_suffix(".tar.gz")
-        .and_then(|hex| format!("sha256:{hex}").parse::<Digest>().ok());
+    let named =
+        name.strip_suffix(".tar.gz").and_then(|hex| format!("sha256:{hex}").parse::<Digest>().ok());
     if named.is_some_and(|named| named != digest) {
         return Err(ImageError::Corrupted {
             path: store.path.clone(),

@@ -66,16 +66,10 @@ fn manifest(store: &Store, descriptor: &Descriptor) -> Result<Manifest, ImageErr
     let bytes = store.read_small(&name)?;
     let found = Digest::of(&bytes);
     if found != descriptor.digest {
-        return Err(ImageError::Corrupted {
-            path: store.path.clone(),
-            name,
-            found,
-        });
+        return Err(ImageError::Corrupted { path: store.path.clone(), name, found });
     }
-    Manifest::parse(bytes, Some(&descriptor.media_type)).map_err(|source| ImageError::Manifest {
-        path: store.path.clone(),
-        source,
-    })
+    Manifest::parse(bytes, Some(&descriptor.media_type))
+        .map_err(|source| ImageError::Manifest { path: store.path.clone(), source })
 }
 
 /// Locates a blob and checks its size. The registry verifies the digest on upload.

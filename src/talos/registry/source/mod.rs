@@ -22,9 +22,7 @@ impl Image {
     pub async fn open(path: impl Into<PathBuf>) -> Result<Self, Error> {
         let path = path.into();
         let work = move || read(&path);
-        let image = tokio::task::spawn_blocking(work)
-            .await
-            .expect("reading does not panic")?;
+        let image = tokio::task::spawn_blocking(work).await.expect("reading does not panic")?;
         Ok(image)
     }
 }
@@ -38,8 +36,6 @@ fn read(path: &Path) -> Result<Image, ImageError> {
     } else if store.has("manifest.json") {
         archive::read(&store)
     } else {
-        Err(ImageError::UnknownFormat {
-            path: path.to_owned(),
-        })
+        Err(ImageError::UnknownFormat { path: path.to_owned() })
     }
 }

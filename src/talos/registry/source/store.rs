@@ -29,10 +29,7 @@ pub(super) struct Location {
 
 impl Location {
     pub(super) fn content(&self) -> Content {
-        Content::File {
-            path: self.path.clone(),
-            offset: self.offset,
-        }
+        Content::File { path: self.path.clone(), offset: self.offset }
     }
 
     fn reader(&self) -> io::Result<io::Take<File>> {
@@ -67,32 +64,21 @@ enum Entry {
 
 impl Store {
     pub(super) fn open(path: &Path) -> Result<Self, ImageError> {
-        let failed = |source| ImageError::Read {
-            path: path.to_owned(),
-            source,
-        };
+        let failed = |source| ImageError::Read { path: path.to_owned(), source };
         let is_directory = path.metadata().map_err(failed)?.is_dir();
         let parts = if is_directory {
             Parts::Directory
         } else {
             let mut file = input::open(path, u64::MAX).map_err(failed)?;
             let mut start = Vec::new();
-            (&mut file)
-                .take(6)
-                .read_to_end(&mut start)
-                .map_err(failed)?;
+            (&mut file).take(6).read_to_end(&mut start).map_err(failed)?;
             if MAGIC.iter().any(|magic| start.starts_with(magic)) {
-                return Err(ImageError::Compressed {
-                    path: path.to_owned(),
-                });
+                return Err(ImageError::Compressed { path: path.to_owned() });
             }
             file.seek(SeekFrom::Start(0)).map_err(failed)?;
             Parts::Archive(entries(file).map_err(failed)?)
         };
-        Ok(Self {
-            path: path.to_owned(),
-            parts,
-        })
+        Ok(Self { path: path.to_owned(), parts })
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
@@ -101,10 +87,7 @@ impl Store {
 
     /// Locates the entry `name`, following links.
     pub(super) fn locate(&self, name: &str) -> Result<Location, ImageError> {
-        let missing = || ImageError::Missing {
-            path: self.path.clone(),
-            name: name.to_owned(),
-        };
+        let missing = || ImageError::Missing { path: self.path.clone(), name: name.to_owned() };
         match &self.parts {
             Parts::Directory => {
                 // The name is untrusted and must not escape the directory.
@@ -112,11 +95,7 @@ impl Store {
                 let path = self.path.join(name);
                 let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file);
                 let size = metadata.filter(|_| is_below).ok_or_else(missing)?.len();
-                Ok(Location {
-                    path,
-                    offset: 0,
-                    size,
-                })
+                Ok(Location { path, offset: 0, size })
             }
             Parts::Archive(entries) => {
                 let mut visited = BTreeSet::new();
@@ -164,9 +143,7 @@ impl Store {
         let mut start = Vec::new();
         let mut left = place.size;
         loop {
-            let read = reader
-                .read(&mut chunk)
-                .map_err(|source| self.failed(source))?;
+            let read = reader.read(&mut chunk).map_err(|source| self.failed(source))?;
             if read == 0 {
                 break;
             }
@@ -191,10 +168,7 @@ impl Store {
     }
 
     fn failed(&self, source: io::Error) -> ImageError {
-        ImageError::Read {
-            path: self.path.clone(),
-            source,
-        }
+        ImageError::Read { path: self.path.clone(), source }
     }
 }
 
@@ -206,14 +180,12 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
         let entry = entry?;
         let name = plain(&String::from_utf8_lossy(&entry.path_bytes()));
         let kind = entry.header().entry_type();
-        let link = entry
-            .link_name_bytes()
-            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let link =
+            entry.link_name_bytes().map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let found = match (kind, link) {
-            (tar::EntryType::Regular | tar::EntryType::Continuous, _) => Entry::File {
-                offset: entry.raw_file_position(),
-                size: entry.size(),
-            },
+            (tar::EntryType::Regular | tar::EntryType::Continuous, _) => {
+                Entry::File { offset: entry.raw_file_position(), size: entry.size() }
+            }
             (tar::EntryType::Link, Some(target)) => Entry::Link(plain(&target)),
             (tar::EntryType::Symlink, Some(target)) => Entry::Link(resolve_link(&name, &target)),
             _ => continue,

@@ -57,22 +57,15 @@ async fn factory_assigned_id<K: Kind>(
         factory.ensure_schematic(&schematic.canonical()).await
     };
     request.await.map(Some).map_err(|error| {
-        ArtifactError::from(error)
-            .problem("The factory did not return the schematic ID")
-            .into()
+        ArtifactError::from(error).problem("The factory did not return the schematic ID").into()
     })
 }
 
 async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcome<K>, Problems> {
     let context = ready(setup)?;
     let id = session::new_id();
-    let (observed, mut diagnostics, desired, failed) = run(
-        &context,
-        change,
-        (&id, Observed::default()),
-        Operation::Create,
-    )
-    .await?;
+    let (observed, mut diagnostics, desired, failed) =
+        run(&context, change, (&id, Observed::default()), Operation::Create).await?;
     let mut values = change.planned.clone();
     values.common_mut().id = id.into();
     if let Some(mut diagnostic) = failed {
@@ -113,10 +106,7 @@ async fn run<K: Kind>(
 ) -> Result<RunResult, Problems> {
     let server_id = factory_assigned_id(context, &change.planned, &change.prior).await?;
     let desired = target(context, &change.planned, server_id)?;
-    let host = change
-        .planned
-        .artifact()
-        .and_then(|config| config.builder.known());
+    let host = change.planned.artifact().and_then(|config| config.builder.known());
     let builder = host.map(|host| Builder::new(context, host)).transpose()?;
     let what = display_name(&desired);
     let limits = context.limits(change.planned.common().timeouts.limit(operation));
@@ -129,11 +119,7 @@ async fn run<K: Kind>(
     if !refusals.is_empty() {
         return Err(Problems(refusals));
     }
-    let owner = if change.is_creation() {
-        creation_owner(&desired)
-    } else {
-        id.to_owned()
-    };
+    let owner = if change.is_creation() { creation_owner(&desired) } else { id.to_owned() };
     let conflict = claim_files(context, &owner, &desired, &actual).await;
     if conflict.has_errors() {
         return Err(conflict);
@@ -188,7 +174,8 @@ pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome
         diagnostics.push(diagnostic);
         // Save the progress, so that no step is repeated and written files stay owned.
         let mut state = change.prior.clone();
-        // These affect only later runs, and are needed to delete a resource whose storage is permanently lost.
+        // These affect only later runs, and are needed to delete a resource whose storage is
+        // permanently lost.
         let (kept, planned) = (state.common_mut(), change.planned.common());
         kept.forget_unreachable = planned.forget_unreachable.clone();
         kept.timeouts = planned.timeouts.clone();
@@ -202,13 +189,10 @@ pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome
         diagnostics
             .error(
                 Path::NONE,
-                format!(
-                    "{}: the infrastructure changed since the plan",
-                    display_name(&desired)
-                ),
+                format!("{}: the infrastructure changed since the plan", display_name(&desired)),
                 format!(
                     "{name} differs from its planned value. Completed steps are saved in the \
-                 state."
+                     state."
                 ),
             )
             .hint("Run plan again, review the new plan, and apply it.");

@@ -26,9 +26,7 @@ fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
         context.claims.release(id, &Place::Volume(file.key()));
     }
     for local in recorded.local.iter().filter(|local| !local.is_owned) {
-        context
-            .claims
-            .release(id, &Place::Local(local.path.clone()));
+        context.claims.release(id, &Place::Local(local.path.clone()));
     }
 }
 
@@ -61,22 +59,11 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
             continue;
         }
         file.is_owned = !context.claims.release(&id, &Place::Volume(file.key()));
-        let list = if file.is_owned {
-            &mut removed
-        } else {
-            &mut kept
-        };
+        let list = if file.is_owned { &mut removed } else { &mut kept };
         list.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
     }
-    for local in observed
-        .recorded
-        .local
-        .iter_mut()
-        .filter(|local| local.is_owned)
-    {
-        local.is_owned = !context
-            .claims
-            .release(&id, &Place::Local(local.path.clone()));
+    for local in observed.recorded.local.iter_mut().filter(|local| local.is_owned) {
+        local.is_owned = !context.claims.release(&id, &Place::Local(local.path.clone()));
         if !local.is_owned {
             kept.push(local.path.clone());
         }
@@ -87,8 +74,8 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
             "Files kept for another resource",
             format!(
                 "Another resource in this configuration uses these files: {}. If it adopts them \
-                 as existing files, it will not remove them either. To rename a resource \
-                 without losing ownership of its files, use a `moved` block.",
+                 as existing files, it will not remove them either. To rename a resource without \
+                 losing ownership of its files, use a `moved` block.",
                 kept.join(", ")
             ),
         );
@@ -159,9 +146,8 @@ async fn try_delete<K: Kind>(
                     format!("{}\nNothing was removed.", sentence(reason)),
                 )
                 .with_hint(
-                    "Run destroy again when the storage is \
-                         reachable. If it is permanently lost, set forget_unreachable = true, \
-                         apply, and destroy again.",
+                    "Run destroy again when the storage is reachable. If it is permanently lost, \
+                     set forget_unreachable = true, apply, and destroy again.",
                 )
                 .at(error::storage()),
             );

@@ -36,18 +36,14 @@ async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
              is enough.",
         )
     })?;
-    let recorded = Recorded {
-        imported,
-        ..Recorded::default()
-    };
+    let recorded = Recorded { imported, ..Recorded::default() };
     let observed = observe::imported(&context.services, recorded).await;
     for file in &observed.recorded.imported {
         let (cause, hint) = match observed.storage(&file.storage, &file.node) {
             Some(Fact::Known(storage)) if storage.files.contains_key(&file.volume) => continue,
-            Some(Fact::Unknown(reason)) => (
-                sentence(reason),
-                "Import again when the storage can be read.".to_owned(),
-            ),
+            Some(Fact::Unknown(reason)) => {
+                (sentence(reason), "Import again when the storage can be read.".to_owned())
+            }
             _ => (
                 "The Proxmox cluster has no such file.".to_owned(),
                 format!(
@@ -56,9 +52,7 @@ async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
                 ),
             ),
         };
-        return Err(Problem::error(format!("Cannot import {file}"), cause)
-            .with_hint(hint)
-            .into());
+        return Err(Problem::error(format!("Cannot import {file}"), cause).with_hint(hint).into());
     }
     Ok(observed)
 }

@@ -55,15 +55,11 @@ fn server_id<K: Kind>(values: &K, prior: &K, services: Option<&Services>) -> Opt
     let (_, before) = local(prior)?;
     let (url, now) = local(values)?;
     // A different factory may assign a different ID.
-    let served = artifact
-        .image
-        .member(|image| &image.url)
-        .cloned()
-        .or_else(|| {
-            let own = artifact.installer.is_null();
-            let image = artifact.common.installer_image.known().filter(|_| own)?;
-            Some(format!("//{image}"))
-        });
+    let served = artifact.image.member(|image| &image.url).cloned().or_else(|| {
+        let own = artifact.installer.is_null();
+        let image = artifact.common.installer_image.known().filter(|_| own)?;
+        Some(format!("//{image}"))
+    });
     let is_same_factory = served.is_none_or(|served| {
         let host = served.split_once("//").map_or("", |(_, rest)| rest);
         host.split('/').next() == Some(url.host())
@@ -99,21 +95,13 @@ fn target(
 ) -> Result<Desired, Problems> {
     let mut diagnostics = Problems::new();
     let inputs = factory_inputs(Some(&context.services), server_id);
-    values
-        .desired(&inputs, &mut diagnostics)
-        .ok_or_else(|| diagnostics.errors())
+    values.desired(&inputs, &mut diagnostics).ok_or_else(|| diagnostics.errors())
 }
 
 fn stored(private: &[u8]) -> Result<Observed, Problems> {
-    Observed::load(private)
-        .map(Option::unwrap_or_default)
-        .map_err(|too_new| {
-            Problem::error(
-                "The state is from a newer provider",
-                sentence(&too_new.to_string()),
-            )
-            .into()
-        })
+    Observed::load(private).map(Option::unwrap_or_default).map_err(|too_new| {
+        Problem::error("The state is from a newer provider", sentence(&too_new.to_string())).into()
+    })
 }
 
 fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Problems) -> Outcome<K> {
@@ -126,23 +114,20 @@ fn cluster_error(observed: &Observed) -> Option<Problem> {
     if let Some(refused) = &observed.refused {
         return Some(connection_error(refused));
     }
-    observed
-        .is_different_cluster()
-        .then(different_cluster_error)
+    observed.is_different_cluster().then(different_cluster_error)
 }
 
 fn different_cluster_error() -> Problem {
     Problem::error(
         "The endpoint belongs to a different Proxmox cluster",
         "The cluster at the provider's endpoint has a different CA than the cluster that holds \
-         this resource's files, so the same names refer to different files. Nothing was \
-         changed.",
+         this resource's files, so the same names refer to different files. Nothing was changed.",
     )
     .with_hint(
-        "Restore the previous endpoint in the provider's proxmox block, or \
-         configure one provider per cluster with `alias`. To abandon the old files, remove the \
-         resource from the state (`tofu state rm ADDRESS`) and apply. It is then recreated on this \
-         cluster and adopts any existing files.",
+        "Restore the previous endpoint in the provider's proxmox block, or configure one provider \
+         per cluster with `alias`. To abandon the old files, remove the resource from the state \
+         (`tofu state rm ADDRESS`) and apply. It is then recreated on this cluster and adopts any \
+         existing files.",
     )
     .at(error::storage())
 }

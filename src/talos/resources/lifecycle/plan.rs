@@ -44,25 +44,13 @@ pub(crate) async fn plan<K: Kind>(setup: &Setup, change: Change<K>) -> Plan<K> {
     let is_id_unknown =
         desired.is_some_and(|desired| assigns_own_ids(services, desired) && !has_server_id);
     if is_creation {
-        plan_creation(
-            setup,
-            &mut planned,
-            desired,
-            is_id_unknown,
-            &mut diagnostics,
-        )
-        .await;
+        plan_creation(setup, &mut planned, desired, is_id_unknown, &mut diagnostics).await;
     } else {
         let before = (&change.prior, &change.private[..]);
         let desired = desired.filter(|_| !is_id_unknown);
         plan_update(setup, before, &mut planned, desired, &mut diagnostics).await;
     }
-    Plan {
-        planned,
-        private: change.private,
-        identity: Value::Null,
-        diagnostics,
-    }
+    Plan { planned, private: change.private, identity: Value::Null, diagnostics }
 }
 
 async fn plan_creation<K: Kind>(
@@ -82,10 +70,7 @@ async fn plan_creation<K: Kind>(
         state::set_apply_time_outputs(planned, desired, &nothing);
         if !planned.has_unknown_source() {
             let sentences = planner_artifact::sentences(&planned_steps);
-            planned
-                .common_mut()
-                .reports
-                .announce(&Reports::default(), sentences);
+            planned.common_mut().reports.announce(&Reports::default(), sentences);
         }
     }
     diagnostics.extend(overlay_errors(desired));
@@ -135,9 +120,7 @@ async fn plan_update<K: Kind>(
         fact.is_none()
     };
     let has_new_places = planned.common().proxmox != prior.common().proxmox
-        && planner_artifact::queries(desired, &observed)
-            .iter()
-            .any(is_unobserved);
+        && planner_artifact::queries(desired, &observed).iter().any(is_unobserved);
     if plan.steps.is_empty() && !has_drift && !has_new_places {
         // A configuration change can change the status without any step, for example when an
         // unreachable node is removed.
@@ -152,18 +135,12 @@ async fn plan_update<K: Kind>(
         planned.common_mut().reports.change_plan = Attr::unknown();
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
-        planned
-            .common_mut()
-            .reports
-            .announce(&prior.common().reports, sentences);
+        planned.common_mut().reports.announce(&prior.common().reports, sentences);
     }
     planned.common_mut().reports.status = Attr::unknown();
     state::set_apply_time_outputs(planned, desired, &observed);
-    let is_other_content = observed
-        .recorded
-        .image
-        .as_ref()
-        .is_none_or(|image| image.content != desired.content());
+    let is_other_content =
+        observed.recorded.image.as_ref().is_none_or(|image| image.content != desired.content());
     if is_other_content {
         diagnostics.extend(overlay_errors(desired));
     }
@@ -201,11 +178,7 @@ async fn build_host(
         Err(diagnostics) => return diagnostics,
     };
     let mut diagnostics = Problems::new();
-    let summary = format!(
-        "{}: build host {} is not ready",
-        display_name(desired),
-        builder.host()
-    );
+    let summary = format!("{}: build host {} is not ready", display_name(desired), builder.host());
     match tokio::time::timeout(PROBE_TIMEOUT, builder.probe()).await {
         Ok(Ok(())) => {}
         Ok(Err(fault)) => {
@@ -214,10 +187,7 @@ async fn build_host(
             diagnostics.push(warning);
         }
         Err(_) => {
-            let detail = format!(
-                "The host did not respond within {} s.",
-                PROBE_TIMEOUT.as_secs()
-            );
+            let detail = format!("The host did not respond within {} s.", PROBE_TIMEOUT.as_secs());
             let place = Config::BUILDER.member(BuilderConfig::HOST);
             diagnostics.push(Problem::warning(summary, detail).at(place));
         }
@@ -240,23 +210,19 @@ pub(super) async fn claim_files(
     actual: &Observed,
 ) -> Problems {
     let expected = locations(desired, actual);
-    let conflict = context
-        .claims
-        .claim(owner, &desired.content(), expected)
-        .await;
+    let conflict = context.claims.claim(owner, &desired.content(), expected).await;
     let (attribute, file) = match conflict {
         None => return Problems::new(),
-        Some(Place::Volume(file)) => (
-            Common::FILE_NAME,
-            format!("{}:{}", file.storage, file.volume),
-        ),
+        Some(Place::Volume(file)) => {
+            (Common::FILE_NAME, format!("{}:{}", file.storage, file.volume))
+        }
         Some(Place::Local(path)) => (Common::LOCAL_FILE, path),
     };
     Problem::error(
         "Two resources write the same file",
         format!(
-            "Another talos_artifact or talos_artifact_copy in this configuration writes \
-             different content to {file}."
+            "Another talos_artifact or talos_artifact_copy in this configuration writes different \
+             content to {file}."
         ),
     )
     .with_hint(format!("Change {attribute} in one of them."))
@@ -284,10 +250,7 @@ fn report_blockers(
     for wait in plan.waits {
         diagnostics.push(
             Problem::warning(
-                format!(
-                    "{}: a required service is unreachable",
-                    display_name(desired)
-                ),
+                format!("{}: a required service is unreachable", display_name(desired)),
                 sentence(&wait.reason),
             )
             .at(wait.place),
@@ -309,9 +272,7 @@ async fn check_factory(services: &Services, config: &Config, desired: &Desired) 
     let version = desired.variant.version.to_string();
     let factory = || Factory::new(&services.factory_at(Some(url)));
     let versions = observe::try_observe(async { Ok(factory()?.versions().await?) }).await;
-    let is_offered = versions
-        .known()
-        .is_some_and(|versions| versions.contains(&version));
+    let is_offered = versions.known().is_some_and(|versions| versions.contains(&version));
     let extensions = if is_offered && !schematic.extensions.is_empty() {
         let names = async { Ok(factory()?.extensions(&version).await?) };
         Some(observe::try_observe(names).await)
@@ -324,11 +285,7 @@ async fn check_factory(services: &Services, config: &Config, desired: &Desired) 
     } else {
         None
     };
-    let catalog = FactoryCatalog {
-        versions,
-        extensions,
-        overlays,
-    };
+    let catalog = FactoryCatalog { versions, extensions, overlays };
     let mut problems = Problems::default();
     check_catalog(config, desired, &catalog, &mut problems);
     problems

@@ -102,11 +102,7 @@ fn outage_warnings(desired: &Desired, observed: &Observed) -> Problems {
     for (reason, what) in unreachable {
         diagnostics.warning(
             Path::NONE,
-            format!(
-                "{}: {} could not be checked",
-                display_name(desired),
-                what.join(", ")
-            ),
+            format!("{}: {} could not be checked", display_name(desired), what.join(", ")),
             format!("{} The last known state is used.", sentence(reason)),
         );
     }

@@ -14,18 +14,13 @@ impl ArtifactWork<'_> {
         platform: &str,
     ) -> Result<StepOutcome, ArtifactError> {
         let Source::Imager(inputs) = &self.desired.source else {
-            return Err(ArtifactError::Wait(
-                "a build requires mode imager".to_owned(),
-            ));
+            return Err(ArtifactError::Wait("a build requires mode imager".to_owned()));
         };
-        let builder = self
-            .builder
-            .as_ref()
-            .ok_or_else(|| ArtifactError::Refused {
-                reason: "no build host is configured".to_owned(),
-                hint: "add a builder block to the resource.".to_owned(),
-                place: Some(Config::BUILDER),
-            })?;
+        let builder = self.builder.as_ref().ok_or_else(|| ArtifactError::Refused {
+            reason: "no build host is configured".to_owned(),
+            hint: "add a builder block to the resource.".to_owned(),
+            place: Some(Config::BUILDER),
+        })?;
         let is_installer = output == ImagerOutput::Installer;
         let content = self.desired.installer_content().filter(|_| is_installer);
         let slot = match &content {
@@ -41,10 +36,7 @@ impl ArtifactWork<'_> {
             let (fetched, is_compressed) = build.await?;
             slot.finish(fetched, is_compressed).await?
         };
-        let done = StepOutcome {
-            is_changed: true,
-            ..StepOutcome::default()
-        };
+        let done = StepOutcome { is_changed: true, ..StepOutcome::default() };
         if is_installer {
             *self.installer.lock().await = Some(slot);
             self.last().cached_installer = content;
@@ -52,9 +44,6 @@ impl ArtifactWork<'_> {
         }
         let image = bytes(&fetched);
         self.keep(slot, &image).await;
-        Ok(StepOutcome {
-            bytes: Some(image),
-            ..done
-        })
+        Ok(StepOutcome { bytes: Some(image), ..done })
     }
 }

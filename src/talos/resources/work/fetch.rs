@@ -27,19 +27,16 @@ impl ArtifactWork<'_> {
         let Source::Factory { schematic, id, .. } = &self.desired.source else {
             return Ok(StepOutcome::default());
         };
-        let answered = self
-            .factory()?
-            .ensure_schematic(&schematic.canonical())
-            .await?;
+        let answered = self.factory()?.ensure_schematic(&schematic.canonical()).await?;
         if answered != id.as_str() {
             return Err(ArtifactError::Refused {
                 reason: format!(
                     "the factory returned schematic ID {answered}, but the provider computed {id}"
                 ),
                 hint: "a factory that authenticates its users assigns its own IDs. Set the \
-                 credentials in the provider's factory block, and plan again. If the factory \
-                 has no authentication, this is a bug in the provider; please report it with \
-                 the schematic."
+                       credentials in the provider's factory block, and plan again. If the \
+                       factory has no authentication, this is a bug in the provider; please \
+                       report it with the schematic."
                     .to_owned(),
                 place: Some(Config::TALOS_VERSION),
             });
@@ -76,11 +73,7 @@ impl ArtifactWork<'_> {
         self.check_build(&fetched, &origin.to_string())?;
         let image = bytes(&fetched);
         self.keep(slot, &image).await;
-        Ok(StepOutcome {
-            is_changed: true,
-            bytes: Some(image),
-            ..StepOutcome::default()
-        })
+        Ok(StepOutcome { is_changed: true, bytes: Some(image), ..StepOutcome::default() })
     }
 
     async fn fetch_into(
@@ -135,13 +128,13 @@ impl ArtifactWork<'_> {
         last.recorded.record_bytes(self.desired, bytes(fetched));
         Err(ArtifactError::Refused {
             reason: format!(
-                "{what} has changed: {from} now has SHA-256 {}, but {} was recorded. Nothing was written",
+                "{what} has changed: {from} now has SHA-256 {}, but {} was recorded. Nothing was \
+                 written",
                 fetched.sha256, expected.sha256
             ),
-            hint:
-                "run plan again. The new plan replaces the image at every destination, so that all \
-             of them have the same build."
-                    .to_owned(),
+            hint: "run plan again. The new plan replaces the image at every destination, so that \
+                   all of them have the same build."
+                .to_owned(),
             place: Some(Config::TALOS_VERSION),
         })
     }
@@ -158,8 +151,7 @@ impl ArtifactWork<'_> {
     pub(super) async fn hash_url(&self, url: &str) -> Result<Fetched, ArtifactError> {
         let progress = Progress::bytes(format!("hashing {}", self.desired.file_name));
         let is_compressed = is_zstd(url);
-        self.fetch_or_hash(url, Keep::Nothing { is_compressed }, &progress)
-            .await
+        self.fetch_or_hash(url, Keep::Nothing { is_compressed }, &progress).await
     }
 
     async fn fetch_or_hash(
@@ -187,32 +179,23 @@ impl ArtifactWork<'_> {
             return Err(ArtifactError::Refused {
                 reason: format!("{text} does not exist"),
                 hint: "the image was deleted from the registry. Apply the talos_artifact that \
-                 publishes it again."
+                       publishes it again."
                     .to_owned(),
                 place: None,
             });
         };
-        let failed = |source| cache::Error::File {
-            path: to.to_owned(),
-            source,
-        };
+        let failed = |source| cache::Error::File { path: to.to_owned(), source };
         let mut file = tokio::fs::File::create(to).await.map_err(failed)?;
         let repository = at.repository();
         let listener = listener(progress);
-        registries
-            .pull_blob(repository, &found.file, &mut file, &listener)
-            .await?;
-        tokio::io::AsyncWriteExt::flush(&mut file)
-            .await
-            .map_err(failed)?;
-        Ok(Fetched {
-            size_bytes: found.file.size,
-            sha256: found.file.digest.hex(),
-        })
+        registries.pull_blob(repository, &found.file, &mut file, &listener).await?;
+        tokio::io::AsyncWriteExt::flush(&mut file).await.map_err(failed)?;
+        Ok(Fetched { size_bytes: found.file.size, sha256: found.file.digest.hex() })
     }
 }
 
-/// Where a copy gets its image: the source's local file if it is here and intact, else its registry, else its URL.
+/// Where a copy gets its image: the source's local file if it is here and intact, else its
+/// registry, else its URL.
 async fn origin_of(handle: &Handle) -> Result<Origin, ArtifactError> {
     let remote = handle.oci.cloned().map(Origin::Artifact);
     let remote = remote.or_else(|| handle.url.cloned().map(Origin::Factory));

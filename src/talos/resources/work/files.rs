@@ -23,11 +23,7 @@ const RESTARTS: u32 = 2;
 
 impl ArtifactWork<'_> {
     fn proxmox(&self) -> Result<&proxmox::Client, ArtifactError> {
-        let client = self
-            .context
-            .services
-            .proxmox()
-            .ok_or(ArtifactError::NoProxmox)?;
+        let client = self.context.services.proxmox().ok_or(ArtifactError::NoProxmox)?;
         Ok(client.map_err(Clone::clone)?)
     }
 
@@ -36,9 +32,8 @@ impl ArtifactWork<'_> {
         let expected = self.bytes()?;
         for node in &place.nodes {
             let actual = self.last().storage(&place.storage, node).cloned();
-            let size = actual
-                .as_ref()
-                .and_then(|fact| fact.known()?.files.get(&place.volume).copied());
+            let size =
+                actual.as_ref().and_then(|fact| fact.known()?.files.get(&place.volume).copied());
             if let Some(size) = size.filter(|size| *size != expected.size_bytes) {
                 return Err(ArtifactError::Refused {
                     reason: format!(
@@ -46,10 +41,9 @@ impl ArtifactWork<'_> {
                         place.volid(),
                         expected.size_bytes
                     ),
-                    hint:
-                        "a different file already has this name. Choose another file_name, or set \
-                     overwrite = true."
-                            .to_owned(),
+                    hint: "a different file already has this name. Choose another file_name, or \
+                           set overwrite = true."
+                        .to_owned(),
                     place: Some(Common::FILE_NAME),
                 });
             }
@@ -69,10 +63,10 @@ impl ArtifactWork<'_> {
         is_replacing: bool,
     ) -> Result<(), ArtifactError> {
         let client = self.proxmox()?;
-        let targets = place.nodes.iter().map(|node| Target {
-            node: node.clone(),
-            storage: place.storage.clone(),
-        });
+        let targets = place
+            .nodes
+            .iter()
+            .map(|node| Target { node: node.clone(), storage: place.storage.clone() });
         let distribution = Distribution {
             targets: targets.collect(),
             content: proxmox_content(self.desired.content_kind()),
@@ -114,11 +108,7 @@ impl ArtifactWork<'_> {
             Err(fault) if fault.exists_with_size(expected.size_bytes) => false,
             Err(fault) => return Err(fault),
         };
-        Ok(StepOutcome {
-            is_changed,
-            bytes: Some(expected),
-            ..StepOutcome::default()
-        })
+        Ok(StepOutcome { is_changed, bytes: Some(expected), ..StepOutcome::default() })
     }
 
     pub(super) async fn download(
@@ -137,9 +127,7 @@ impl ArtifactWork<'_> {
         }
         let existed = place.nodes.iter().all(|node| {
             let last = self.last();
-            let fact = last
-                .storage(&place.storage, node)
-                .and_then(|fact| fact.known().cloned());
+            let fact = last.storage(&place.storage, node).and_then(|fact| fact.known().cloned());
             fact.is_some_and(|actual| actual.files.contains_key(&place.volume))
         });
         let transfer = Transfer::Download {
@@ -204,9 +192,7 @@ impl ArtifactWork<'_> {
         let name = volume.split_once('/').map_or(volume, |(_, name)| name);
         let kind = proxmox_content(ContentKind::of(name));
         let client = self.proxmox()?;
-        let removed = client
-            .delete(node, storage, kind, name, self.deadline)
-            .await;
+        let removed = client.delete(node, storage, kind, name, self.deadline).await;
         if let Err(error) = removed {
             if !matches!(error.kind(), proxmox::Kind::Forbidden(_)) {
                 return Err(error.into());
@@ -221,10 +207,7 @@ impl ArtifactWork<'_> {
             ));
             return Ok(StepOutcome::default());
         }
-        Ok(StepOutcome {
-            is_changed: true,
-            ..StepOutcome::default()
-        })
+        Ok(StepOutcome { is_changed: true, ..StepOutcome::default() })
     }
 }
 

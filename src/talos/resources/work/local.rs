@@ -11,11 +11,7 @@ use crate::{cache, claims::Place, error::ArtifactError, local_file};
 impl ArtifactWork<'_> {
     pub(super) async fn write_local(&self, path: &str) -> Result<StepOutcome, ArtifactError> {
         local_file::write(self.image().await?, path).await?;
-        Ok(StepOutcome {
-            is_changed: true,
-            bytes: Some(self.bytes()?),
-            ..StepOutcome::default()
-        })
+        Ok(StepOutcome { is_changed: true, bytes: Some(self.bytes()?), ..StepOutcome::default() })
     }
 
     /// Removes the file unless it is still in use or no longer the one that this resource wrote.
@@ -26,7 +22,8 @@ impl ArtifactWork<'_> {
             self.warn_handed_over(path);
             return Ok(StepOutcome::default());
         }
-        // A new spelling of the path, such as an absolute for a relative one: the file and its ownership stay.
+        // A new spelling of the path, such as an absolute for a relative one: the file and its
+        // ownership stay.
         if let (None, Some(configured)) = (&self.removal, &self.desired.local_file)
             && local_file::is_same_file(path, configured)
         {
@@ -54,10 +51,7 @@ impl ArtifactWork<'_> {
                 let path = path.into();
                 Err(cache::Error::Local { path, source }.into())
             }
-            removed => Ok(StepOutcome {
-                is_changed: removed.is_ok(),
-                ..StepOutcome::default()
-            }),
+            removed => Ok(StepOutcome { is_changed: removed.is_ok(), ..StepOutcome::default() }),
         }
     }
 }

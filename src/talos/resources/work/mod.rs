@@ -75,17 +75,9 @@ impl<'a> ArtifactWork<'a> {
             desired,
             builder,
             deadline: Instant::now() + limit,
-            before: before
-                .recorded
-                .files
-                .iter()
-                .map(RecordedFile::key)
-                .collect(),
+            before: before.recorded.files.iter().map(RecordedFile::key).collect(),
             last: Mutex::new(Observed {
-                recorded: Recorded {
-                    completed_steps: Some(Vec::new()),
-                    ..before.recorded
-                },
+                recorded: Recorded { completed_steps: Some(Vec::new()), ..before.recorded },
                 ..before
             }),
             warnings: Mutex::default(),
@@ -136,10 +128,7 @@ impl<'a> ArtifactWork<'a> {
                 slot.clear(&finished);
             }
         }
-        let mut observed = self
-            .last
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.last.into_inner().unwrap_or_else(PoisonError::into_inner);
         observed.cached_image = None;
         observed.cached_installer = None;
         if is_complete {
@@ -155,10 +144,7 @@ impl<'a> ArtifactWork<'a> {
         let last = self.last();
         let written = last.recorded.files.iter().map(RecordedFile::key);
         let files = written.chain(self.before.iter().cloned());
-        let note = |file| JournalEntry {
-            cluster: last.cluster.clone(),
-            file,
-        };
+        let note = |file| JournalEntry { cluster: last.cluster.clone(), file };
         files.map(note).collect()
     }
 
@@ -205,18 +191,15 @@ impl<'a> ArtifactWork<'a> {
     fn warn_handed_over(&self, what: &str) {
         self.warn(Problem::warning(
             format!("{what} was not removed"),
-            "Another resource in this configuration uses the file. If that resource adopted it \
-             as an existing file, it will not remove it either. Delete the file manually when \
-             you no longer need it.",
+            "Another resource in this configuration uses the file. If that resource adopted it as \
+             an existing file, it will not remove it either. Delete the file manually when you no \
+             longer need it.",
         ));
     }
 }
 
 fn bytes(fetched: &Fetched) -> Bytes {
-    Bytes {
-        sha256: fetched.sha256.clone(),
-        size_bytes: fetched.size_bytes,
-    }
+    Bytes { sha256: fetched.sha256.clone(), size_bytes: fetched.size_bytes }
 }
 
 fn listener(progress: Progress) -> registry::Progress {
@@ -226,21 +209,14 @@ fn listener(progress: Progress) -> registry::Progress {
 /// The removal steps that are still pending.
 fn pending_removals(steps: &[Step], recorded: &Recorded) -> Next<Step> {
     let is_left = |step: &&Step| match step {
-        Step::RemoveFile {
-            storage,
-            node,
-            volume,
-            ..
-        } => recorded.file(storage, node, volume).is_some(),
+        Step::RemoveFile { storage, node, volume, .. } => {
+            recorded.file(storage, node, volume).is_some()
+        }
         Step::RemoveLocal { path } => recorded.local(path).is_some(),
         _ => false,
     };
     let left: Vec<Step> = steps.iter().filter(is_left).cloned().collect();
-    Next {
-        wave: left.clone(),
-        left,
-        blocked: Vec::new(),
-    }
+    Next { wave: left.clone(), left, blocked: Vec::new() }
 }
 
 #[async_trait]
@@ -257,9 +233,7 @@ impl Work for ArtifactWork<'_> {
         // A file that another resource of this run wrote is adopted like one from an interrupted
         // run.
         let content = self.desired.content();
-        observed
-            .unfinished_uploads
-            .extend(self.context.claims.written(&self.id, &content));
+        observed.unfinished_uploads.extend(self.context.claims.written(&self.id, &content));
         let plan = planner_artifact::plan(self.desired, &observed);
         if let Some(approved) = &self.approved
             && let Some(step) = planner_artifact::first_unapproved_step(
@@ -291,10 +265,7 @@ impl Work for ArtifactWork<'_> {
     async fn apply(&self, step: &Step) -> Result<Ensure, ArtifactError> {
         let done = match step {
             Step::EnsureSchematic { .. } => self.ensure_schematic().await?,
-            Step::FetchImage {
-                origin,
-                keeps_bytes,
-            } => self.fetch(origin, *keeps_bytes).await?,
+            Step::FetchImage { origin, keeps_bytes } => self.fetch(origin, *keeps_bytes).await?,
             Step::Build { output, platform } => self.build(*output, platform).await?,
             Step::AdoptFile(place) => self.adopt(place)?,
             Step::Upload { place, replaces } => self.upload(place, *replaces).await?,
@@ -302,11 +273,9 @@ impl Work for ArtifactWork<'_> {
             Step::PushInstaller { place, replaces } => {
                 self.push_installer(place, *replaces).await?
             }
-            Step::CopyInstaller {
-                from,
-                place,
-                replaces,
-            } => self.copy_installer(from, place, *replaces).await?,
+            Step::CopyInstaller { from, place, replaces } => {
+                self.copy_installer(from, place, *replaces).await?
+            }
             Step::PublishArtifact { place, replaces } => self.publish(place, *replaces).await?,
             Step::ResolveInstallerDigest { from } => self.resolve_installer_digest(from).await?,
             Step::AdoptTag { place, .. } => StepOutcome {
@@ -316,18 +285,14 @@ impl Work for ArtifactWork<'_> {
                 ..StepOutcome::default()
             },
             Step::WriteLocal { path } => self.write_local(path).await?,
-            Step::AdoptLocal { .. } => StepOutcome {
-                bytes: Some(self.bytes()?),
-                ..StepOutcome::default()
-            },
+            Step::AdoptLocal { .. } => {
+                StepOutcome { bytes: Some(self.bytes()?), ..StepOutcome::default() }
+            }
             Step::RemoveLocal { path } => self.remove_local(path).await?,
             Step::RestoreTag { place, digest } => self.restore_tag(place, digest).await?,
-            Step::RemoveFile {
-                storage,
-                node,
-                volume,
-                ..
-            } => self.remove_file(storage, node, volume).await?,
+            Step::RemoveFile { storage, node, volume, .. } => {
+                self.remove_file(storage, node, volume).await?
+            }
         };
         let mut last = self.last();
         last.recorded.record(self.desired, step, &done);
@@ -338,11 +303,7 @@ impl Work for ArtifactWork<'_> {
             self.context.claims.register(&self.id, &mut last.recorded);
         }
         drop(last);
-        Ok(if done.is_changed {
-            Ensure::Updated
-        } else {
-            Ensure::NotNeeded
-        })
+        Ok(if done.is_changed { Ensure::Updated } else { Ensure::NotNeeded })
     }
 
     fn lane(&self, step: &Step) -> String {

@@ -41,8 +41,8 @@ impl ArtifactWork<'_> {
         self.warn(Problem::warning(
             "Cannot resolve the installer digest",
             format!(
-                "{} installer_image still refers to the installer by tag. \
-                 installer_image_digest is null until the artifact changes or is replaced.",
+                "{} installer_image still refers to the installer by tag. installer_image_digest \
+                 is null until the artifact changes or is replaced.",
                 sentence(&reason)
             ),
         ));
@@ -67,7 +67,8 @@ impl ArtifactWork<'_> {
         let image = Image::open(&path).await?.with_annotations(notes);
         let progress = listener(Progress::bytes(format!("pushing {place}")));
         let to = reference(&place.to_string())?;
-        // Even with `overwrite_tag`, a tag that has appeared since the last observation may hold a concurrent build.
+        // Even with `overwrite_tag`, a tag that has appeared since the last observation may hold a
+        // concurrent build.
         let pushed = registries.push(&image, &to, replaces, &progress).await;
         self.after_push(&to, pushed).await
     }
@@ -96,10 +97,7 @@ impl ArtifactWork<'_> {
         let digest = format!("sha256:{}", expected.sha256);
         let artifact = Artifact {
             path: self.image().await?,
-            known: digest
-                .parse()
-                .ok()
-                .map(|digest| (digest, expected.size_bytes)),
+            known: digest.parse().ok().map(|digest| (digest, expected.size_bytes)),
             artifact_type: publish::TYPE.to_owned(),
             media_type: publish::FILE.to_owned(),
             // Use the canonical name, not `file_name`, so that the same image gives the same
@@ -109,14 +107,12 @@ impl ArtifactWork<'_> {
         };
         let progress = listener(Progress::bytes(format!("pushing the image to {place}")));
         let to = reference(&place.to_string())?;
-        let pushed = registries
-            .push_artifact(&artifact, &to, replaces, &progress)
-            .await;
+        let pushed = registries.push_artifact(&artifact, &to, replaces, &progress).await;
         self.after_push(&to, pushed).await
     }
 
-    /// Converts the result of a push. If the tag holds the image of another run, nothing is recorded, and the next
-    /// observation compares the two images.
+    /// Converts the result of a push. If the tag holds the image of another run, nothing is
+    /// recorded, and the next observation compares the two images.
     async fn after_push(
         &self,
         to: &Reference,

@@ -23,12 +23,13 @@ mod soak {
         let bucket = Bucket::start_on(Server::Minio, scene.gateway)?;
         let (site, store) = (&scene.site, bucket.client());
         enable_versioning(&store)?;
-        let blocks = "point_in_time_recovery {\n interval = \"15m\"\n }\n \
-                  retention {\n node = \"1\"\n keep_last = 1\n delete_versions = true\n }";
+        let blocks = "point_in_time_recovery {\n interval = \"15m\"\n }\n retention {\n node = \
+                      \"1\"\n keep_last = 1\n delete_versions = true\n }";
         scene.schedule(&store, "", blocks)?;
         site.apply()?.expect_ok();
 
-        // A chain from an expired snapshot to a recent delta, and an expired snapshot that nothing needs.
+        // A chain from an expired snapshot to a recent delta, and an expired snapshot that nothing
+        // needs.
         let mut needed = scene.plant_expired(&store, 0)?.to_vec();
         let [unneeded, _] = scene.plant_expired(&store, 1)?;
         let id = site.state("etcd_cluster.demo")?["id"].clone();
@@ -40,17 +41,8 @@ mod soak {
             (Kind::Delta, now_s - 3600, 2, 3),
         ];
         let chain = chain.map(|(kind, at_s, from, to)| {
-            let timeline = Timeline {
-                membership: "ab".to_owned(),
-                epoch: 0,
-            };
-            let entry = Entry {
-                at_s,
-                kind,
-                timeline,
-                from,
-                to,
-            };
+            let timeline = Timeline { membership: "ab".to_owned(), epoch: 0 };
+            let entry = Entry { at_s, kind, timeline, from, to };
             format!("{folder}{}", entry.path())
         });
         let file = site.directory().join("delta");

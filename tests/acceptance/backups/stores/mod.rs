@@ -48,9 +48,9 @@ impl Scene {
     /// Configures the schedule, with further lines in its `s3` block and beside it.
     fn schedule(&self, store: &Client, in_s3: &str, more: &str) -> Outcome {
         let text = format!(
-            "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n \
-             cluster = etcd_cluster.demo.cluster\n schedule = \"yearly\"\n secrets_version = 1\n \
-             {}\n {}\n {more}\n}}\n",
+            "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n cluster = \
+             etcd_cluster.demo.cluster\n schedule = \"yearly\"\n secrets_version = 1\n {}\n {}\n \
+             {more}\n}}\n",
             self.encryption,
             s3(store, in_s3),
         );
@@ -142,24 +142,16 @@ impl Scene {
         host.root_text(&TAKE)?;
         let left = versions()?;
         assert!(!left.contains("/2001/"), "{left}");
-        assert_eq!(
-            left.matches(&format!("<Key>{deleted}</Key>")).count(),
-            2,
-            "{left}"
-        );
+        assert_eq!(left.matches(&format!("<Key>{deleted}</Key>")).count(), 2, "{left}");
         Ok(())
     }
 }
 
 fn enable_versioning(store: &Client) -> Outcome {
-    let enabled = "<VersioningConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
-         <Status>Enabled</Status></VersioningConfiguration>";
-    let options = [
-        "--header",
-        "content-type: application/xml",
-        "--data",
-        enabled,
-    ];
+    let enabled = "<VersioningConfiguration \
+                   xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Status>Enabled</Status></\
+                   VersioningConfiguration>";
+    let options = ["--header", "content-type: application/xml", "--data", enabled];
     store.request("PUT", "?versioning=", &options)?;
     Ok(())
 }
@@ -199,14 +191,12 @@ mod soak {
             return Ok(());
         }
         let mut scene = Scene::new("minio", &[])?;
-        let (bucket, kms) = (
-            Bucket::start_on(Server::Minio, scene.gateway)?,
-            Cloud::start_at(scene.gateway),
-        );
+        let (bucket, kms) =
+            (Bucket::start_on(Server::Minio, scene.gateway)?, Cloud::start_at(scene.gateway));
         let as_user = |user: &str| {
             format!(
                 "kms_endpoint = \"{}\"\n kms_credentials {{\n access_key_id = \"{user}\"\n \
-             secret_access_key = \"secret\"\n }}",
+                 secret_access_key = \"secret\"\n }}",
                 kms.endpoint()
             )
         };
@@ -219,18 +209,12 @@ mod soak {
         for key in store.keys()? {
             let head = store.request("HEAD", &format!("/{key}"), &["--head"])?;
             let head = head.to_lowercase();
-            assert!(
-                head.contains("server-side-encryption: aws:kms"),
-                "{key}: {head}"
-            );
+            assert!(head.contains("server-side-encryption: aws:kms"), "{key}: {head}");
         }
         let mut requests = kms.kms_log();
         requests.sort();
         requests.dedup();
-        assert_eq!(
-            requests,
-            ["Decrypt operator eu-central-1", "Encrypt host eu-west-1"]
-        );
+        assert_eq!(requests, ["Decrypt operator eu-central-1", "Encrypt host eu-west-1"]);
         scene.expire_versions(&store, &sse)?;
         scene.site.down()
     }
@@ -266,18 +250,10 @@ mod soak {
     fn radosgw() -> Outcome {
         let scene = Scene::new("ceph", &["ceph-mon", "ceph-osd", "radosgw"])?;
         let host = &scene.site.hosts()[0];
-        let (script, address) = (
-            include_str!("radosgw.sh"),
-            format!("{}:7480", host.address()),
-        );
+        let (script, address) = (include_str!("radosgw.sh"), format!("{}:7480", host.address()));
         host.root_text(&["sh", "-ec", script, "sh", &address, KEY, SECRET])?;
-        let store = Client {
-            endpoint: format!("http://{address}"),
-            access_key: (KEY, SECRET),
-        };
-        until("the bucket is created", || {
-            store.request("PUT", "", &[]).is_ok()
-        })?;
+        let store = Client { endpoint: format!("http://{address}"), access_key: (KEY, SECRET) };
+        until("the bucket is created", || store.request("PUT", "", &[]).is_ok())?;
         scene.exercise(&store, "", IDENTITY)?;
         scene.expire_versions(&store, "")?;
         scene.site.down()

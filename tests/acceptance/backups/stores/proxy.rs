@@ -13,7 +13,8 @@ use tests::Outcome;
 
 use super::Scene;
 
-/// Starts a proxy that leads every tunnel to `store`. Returns its address and the heads of its requests.
+/// Starts a proxy that leads every tunnel to `store`. Returns its address and the heads of its
+/// requests.
 fn start(ip: IpAddr, store: String) -> io::Result<(SocketAddr, mpsc::Receiver<String>)> {
     let (listener, (sender, heads)) = (TcpListener::bind((ip, 0))?, mpsc::channel());
     let address = listener.local_addr()?;
@@ -56,10 +57,8 @@ fn backs_up_through_a_proxy_and_restores_through_the_controller() -> Outcome {
     let (proxy, heads) = start(scene.gateway, bucket.endpoint().replace("https://", ""))?;
     // A port of this test that closes every connection.
     let closing = TcpListener::bind((scene.gateway, 0))?;
-    let store = Client {
-        endpoint: format!("https://{}", closing.local_addr()?),
-        ..bucket.client()
-    };
+    let store =
+        Client { endpoint: format!("https://{}", closing.local_addr()?), ..bucket.client() };
     thread::spawn(move || closing.incoming().for_each(drop));
 
     let schedule = |url: &str| {

@@ -48,12 +48,7 @@ fn packaged(name: &str) -> Result<Scene, Box<dyn Error>> {
 #[test]
 fn two_members_of_etcd_3_4_are_joined_rolled_back_and_migrated() -> Outcome {
     let scene = packaged("migrate-debian")?;
-    let version = |port| {
-        scene.get(
-            &format!("{}/version", scene.urls(scene.hosts(), port)[0]),
-            "",
-        )
-    };
+    let version = |port| scene.get(&format!("{}/version", scene.urls(scene.hosts(), port)[0]), "");
     assert_eq!(version(2379)?["etcdserver"], "3.4.23");
 
     let join = scene.join();
@@ -85,22 +80,11 @@ fn nothing_that_root_does_harms_members_of_etcd_3_4() -> Outcome {
     log_in(&mut scene.site);
     let bucket = Bucket::start_at(scene.lab.network().ok_or("a network")?.gateway(Family::V4))?;
     scene.init()?;
-    let (join, age) = (
-        format!("{}\n{ROOT}", scene.join()),
-        Age::new(scene.directory())?,
-    );
+    let (join, age) = (format!("{}\n{ROOT}", scene.join()), Age::new(scene.directory())?);
     let starts = || {
-        let id = |host| {
-            shell(
-                host,
-                "systemctl is-active etcd; systemctl show -P InvocationID etcd",
-            )
-        };
-        scene
-            .old_hosts()
-            .iter()
-            .map(id)
-            .collect::<Result<Vec<_>, _>>()
+        let id =
+            |host| shell(host, "systemctl is-active etcd; systemctl show -P InvocationID etcd");
+        scene.old_hosts().iter().map(id).collect::<Result<Vec<_>, _>>()
     };
     let started = starts()?;
     scene.while_writing(NEW_PORT, || {
@@ -139,24 +123,15 @@ fn nothing_that_root_does_harms_members_of_etcd_3_4() -> Outcome {
 
 /// Runs the commands of the CLI that query members.
 fn run_commands(scene: &Scene) -> Outcome {
-    let (provider, host) = (
-        tests::workdir::provider(&lab::Home::open()?)?,
-        &scene.hosts()[0],
-    );
+    let (provider, host) = (tests::workdir::provider(&lab::Home::open()?)?, &scene.hosts()[0]);
     for (words, expected) in [
         (["status", "demo"], "3.5."),
         (["doctor", "demo"], "demo"),
         (["backup", "demo"], ".db.age"),
-        (
-            ["discover", &host.address().to_string()],
-            "by the Debian package",
-        ),
+        (["discover", &host.address().to_string()], "by the Debian package"),
     ] {
         let mut command = Command::new(&provider.binary);
-        command
-            .current_dir(scene.directory())
-            .args(words)
-            .args(["--user", host.user()]);
+        command.current_dir(scene.directory()).args(words).args(["--user", host.user()]);
         command.arg("--identity").arg(host.private_key_file());
         command.arg("--known-hosts").arg(host.known_hosts_file());
         let run = Run::from(command.output()?);

@@ -30,16 +30,14 @@ done > /root/admin.pem";
 /// Runs phases of `kubeadm init`.
 fn kubeadm(host: &Host, phases: &[&str]) -> Outcome {
     let configuration = format!(
-        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.34.2\n---\n\
-         apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\nlocalAPIEndpoint:\n  advertiseAddress: {}\n",
+        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: \
+         v1.34.2\n---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: \
+         InitConfiguration\nlocalAPIEndpoint:\n  advertiseAddress: {}\n",
         host.address()
     );
     fs::write(path(host, "/root/kubeadm.yaml"), configuration)?;
     for phase in phases {
-        shell(
-            host,
-            &format!("kubeadm init phase {phase} --config /root/kubeadm.yaml"),
-        )?;
+        shell(host, &format!("kubeadm init phase {phase} --config /root/kubeadm.yaml"))?;
     }
     Ok(())
 }
@@ -48,32 +46,26 @@ fn kubeadm(host: &Host, phases: &[&str]) -> Outcome {
 fn flags(host: &Host, pod: &str) -> Result<Vec<String>, Box<dyn Error>> {
     let manifest =
         fs::read_to_string(path(host, &format!("/etc/kubernetes/manifests/{pod}.yaml")))?;
-    let items = manifest
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix("- "));
-    Ok(items
-        .filter(|item| item.starts_with("--"))
-        .map(str::to_owned)
-        .collect())
+    let items = manifest.lines().filter_map(|line| line.trim().strip_prefix("- "));
+    Ok(items.filter(|item| item.starts_with("--")).map(str::to_owned).collect())
 }
 
 fn request(host: &Host, port: u16, path: &str, options: &str) -> Result<String, Box<dyn Error>> {
-    let curl = "curl --silent --fail --max-time 30 --cacert /etc/kubernetes/pki/ca.crt --cert /root/admin.pem";
-    shell(
-        host,
-        &format!("{curl} {options} https://{}:{port}/{path}", host.address()),
-    )
+    let curl = "curl --silent --fail --max-time 30 --cacert /etc/kubernetes/pki/ca.crt --cert \
+                /root/admin.pem";
+    shell(host, &format!("{curl} {options} https://{}:{port}/{path}", host.address()))
 }
 
-/// Restarts the API servers with these endpoints, one at a time. Their etcd credentials stay those from kubeadm.
+/// Restarts the API servers with these endpoints, one at a time. Their etcd credentials stay those
+/// from kubeadm.
 fn serve(host: &Host, endpoints: &[String]) -> Outcome {
     for port in API_PORTS {
         let mut flags = flags(host, "kube-apiserver")?;
         flags.retain(|flag| !flag.starts_with("--etcd-servers="));
         let script = format!(
             "systemctl stop api-{port} || true
-             systemd-run --collect --property=TimeoutStopSec=5 --unit=api-{port} /usr/local/bin/kube-apiserver {} \
-               --secure-port={port} --etcd-servers={}",
+             systemd-run --collect --property=TimeoutStopSec=5 --unit=api-{port} \
+             /usr/local/bin/kube-apiserver {} --secure-port={port} --etcd-servers={}",
             flags.join(" "),
             endpoints.join(",")
         );
@@ -85,7 +77,8 @@ fn serve(host: &Host, endpoints: &[String]) -> Outcome {
     Ok(())
 }
 
-/// Creates an object every second during `work`. One of the API servers must accept each, and none may be lost.
+/// Creates an object every second during `work`. One of the API servers must accept each, and none
+/// may be lost.
 fn while_serving(host: &Host, work: impl FnOnce() -> Outcome) -> Outcome {
     let (running, over) = mpsc::channel::<()>();
     let create = move || {
@@ -112,9 +105,7 @@ fn while_serving(host: &Host, work: impl FnOnce() -> Outcome) -> Outcome {
     let list = request(host, API_PORTS[0], CONFIG_MAPS, "")?;
     assert!(results.len() > 10, "{results:?}");
     for name in &results {
-        let name = name
-            .as_ref()
-            .ok_or_else(|| format!("no API server served: {results:?}"))?;
+        let name = name.as_ref().ok_or_else(|| format!("no API server served: {results:?}"))?;
         assert!(list.contains(&format!("\"{name}\"")), "{name} is lost");
     }
     Ok(())
@@ -122,40 +113,21 @@ fn while_serving(host: &Host, work: impl FnOnce() -> Outcome) -> Outcome {
 
 #[test]
 fn api_servers_keep_serving_while_the_members_of_kubeadm_are_replaced() -> Outcome {
-    let scene = Scene::new(
-        "migrate-kubeadm",
-        vec![HostSpec::new(Release::Bookworm); 3],
-        "https",
-        3,
-    )?;
+    let scene =
+        Scene::new("migrate-kubeadm", vec![HostSpec::new(Release::Bookworm); 3], "https", 3)?;
     let first = &scene.hosts()[0];
     let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
-    fs::copy(
-        programs.join("kube-apiserver"),
-        path(first, "/usr/local/bin/kube-apiserver"),
-    )?;
+    fs::copy(programs.join("kube-apiserver"), path(first, "/usr/local/bin/kube-apiserver"))?;
     for host in scene.hosts() {
-        fs::copy(
-            programs.join("kubeadm"),
-            path(host, "/usr/local/bin/kubeadm"),
-        )?;
+        fs::copy(programs.join("kubeadm"), path(host, "/usr/local/bin/kubeadm"))?;
     }
-    kubeadm(
-        first,
-        &[
-            "certs all",
-            "kubeconfig super-admin",
-            "control-plane apiserver",
-        ],
-    )?;
+    kubeadm(first, &["certs all", "kubeconfig super-admin", "control-plane apiserver"])?;
     shell(first, ADMIN)?;
     scene.share_ca()?;
     for host in scene.hosts() {
-        kubeadm(
-            host,
-            &["certs etcd-server", "certs etcd-peer", "etcd local"],
-        )?;
-        // `kubeadm join` needs a kubelet, so the members start together. The last value of a flag counts.
+        kubeadm(host, &["certs etcd-server", "certs etcd-peer", "etcd local"])?;
+        // `kubeadm join` needs a kubelet, so the members start together. The last value of a flag
+        // counts.
         let options = scene.options(host).into_iter().take(2);
         let mut flags = flags(host, "etcd")?;
         flags.extend(options.map(|(name, value)| format!("--{name}={value}")));

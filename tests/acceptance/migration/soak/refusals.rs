@@ -1,4 +1,5 @@
-//! Old members whose settings prevent a join. The error names the cause, and the join succeeds once that is corrected.
+//! Old members whose settings prevent a join. The error names the cause, and the join succeeds once
+//! that is corrected.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, cluster::until};
@@ -7,18 +8,11 @@ use crate::migration::scene::{PKI, Scene, shell};
 
 #[test]
 fn each_refusal_names_its_cause() -> Outcome {
-    let scene = Scene::new(
-        "refusals",
-        vec![HostSpec::new(Release::Bookworm)],
-        "https",
-        1,
-    )?;
+    let scene = Scene::new("refusals", vec![HostSpec::new(Release::Bookworm)], "https", 1)?;
     let host = &scene.hosts()[0];
     scene.certify()?;
-    let request = format!(
-        "openssl req -x509 -key peer.key -addext subjectAltName=IP:{}",
-        host.address()
-    );
+    let request =
+        format!("openssl req -x509 -key peer.key -addext subjectAltName=IP:{}", host.address());
     shell(
         host,
         &format!(
@@ -28,44 +22,23 @@ fn each_refusal_names_its_cause() -> Outcome {
     )?;
     let restart = |last_flag: &str| {
         shell(host, "systemctl stop old || true")?;
-        let options = scene
-            .options(host)
-            .into_iter()
-            .map(|(name, value)| format!("--{name}={value}"));
-        let more = [
-            "--data-dir=/var/lib/old",
-            "--listen-metrics-urls=http://127.0.0.1:2381",
-            last_flag,
-        ];
-        let flags: Vec<String> = options
-            .chain(more.map(|flag| flag.replace("PKI", PKI)))
-            .collect();
+        let options =
+            scene.options(host).into_iter().map(|(name, value)| format!("--{name}={value}"));
+        let more =
+            ["--data-dir=/var/lib/old", "--listen-metrics-urls=http://127.0.0.1:2381", last_flag];
+        let flags: Vec<String> = options.chain(more.map(|flag| flag.replace("PKI", PKI))).collect();
         Scene::run_old(host, "3.5.21", &flags)?;
-        until("the old member is healthy", || {
-            scene.get("http://127.0.0.1:2381/health", "").is_ok()
-        })
+        until("the old member is healthy", || scene.get("http://127.0.0.1:2381/health", "").is_ok())
     };
     restart("--client-cert-auth=true")?;
     scene.enable_authentication()?;
     let join = scene.join() + "\nadmin_user = \"root\"";
     for (flag, reason) in [
-        (
-            "--client-cert-auth=false",
-            "because it runs without client-cert-auth",
-        ),
-        (
-            "--trusted-ca-file=PKI/other.crt",
-            "root to trusted-ca-file of the old members",
-        ),
-        (
-            "--cert-file=PKI/other.crt",
-            "did not sign the member's server certificate",
-        ),
+        ("--client-cert-auth=false", "because it runs without client-cert-auth"),
+        ("--trusted-ca-file=PKI/other.crt", "root to trusted-ca-file of the old members"),
+        ("--cert-file=PKI/other.crt", "did not sign the member's server certificate"),
         ("--cert-file=PKI/signer.crt", "not be a CA certificate"),
-        (
-            "--peer-cert-file=PKI/other.crt",
-            "did not sign the peer certificate",
-        ),
+        ("--peer-cert-file=PKI/other.crt", "did not sign the peer certificate"),
         ("--peer-cert-allowed-cn=old", "Remove peer-cert-allowed-cn"),
     ] {
         restart(flag)?;

@@ -47,9 +47,7 @@ fn backups_on_hosts_that_change() -> Outcome {
 }
 
 fn schedule(scene: &Scene, directory: &str) -> Outcome {
-    scene
-        .site
-        .write("backup.tf", &SCHEDULE.replace("/srv/backups", directory))
+    scene.site.write("backup.tf", &SCHEDULE.replace("/srv/backups", directory))
 }
 
 /// Takes a backup as the timer does.
@@ -74,10 +72,7 @@ fn the_host_lost_power_and_came_back_under_another_name(scene: &Scene) -> Outcom
     scene.on(1, "echo renamed > /etc/hostname")?;
     scene.site.hosts()[0].kill()?;
     scene.site.boot_all()?;
-    scene.until(
-        1,
-        "etcdctl endpoint health; systemctl is-active etcd-backup-demo.timer",
-    )?;
+    scene.until(1, "etcdctl endpoint health; systemctl is-active etcd-backup-demo.timer")?;
     scene.on(1, "uname -n | grep renamed")?;
     backs_up(scene)?;
     scene.site.expect_no_change()
@@ -107,11 +102,7 @@ fn an_adopted_cluster_gets_a_schedule(scene: &Scene) -> Outcome {
     scene.site.destroy()?.expect_ok();
     scene.on(1, BY_HAND)?;
     schedule(scene, "/srv/backups")?;
-    for lines in [
-        "take_over = true",
-        "take_over = true\nconverge = \"now\"",
-        "",
-    ] {
+    for lines in ["take_over = true", "take_over = true\nconverge = \"now\"", ""] {
         scene.apply(lines)?.expect_ok();
         scene.site.expect_no_change()?;
         backs_up(scene)?;

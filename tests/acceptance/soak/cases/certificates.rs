@@ -48,10 +48,7 @@ fn the_lifetime_is_the_shortest_or_the_longest(scene: &Scene) -> Outcome {
 }
 
 fn the_ca_cannot_read_its_own_files(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "chown -R root:root /etc/step-ca; chmod -R go= /etc/step-ca",
-    )?;
+    scene.on(1, "chown -R root:root /etc/step-ca; chmod -R go= /etc/step-ca")?;
     scene.on(1, "systemctl restart --no-block step-ca")?;
     scene.converges("renew_trigger = \"again\"")
 }
@@ -83,8 +80,6 @@ fn clients_get_another_root_while_one_of_them_is_dead(scene: &Scene) -> Outcome 
     scene.on(3, "rm /run/reloaded")?;
     scene.refuses("", &["is unreachable"])?;
     scene.on(3, "test ! -e /run/reloaded")?;
-    scene
-        .site
-        .write("client.tf", &CLIENT.replace("NODES", &scene.nodes(1)))?;
+    scene.site.write("client.tf", &CLIENT.replace("NODES", &scene.nodes(1)))?;
     scene.refuses("", &["Cannot remove the", "set forget_unreachable = true"])
 }

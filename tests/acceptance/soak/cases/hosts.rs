@@ -19,14 +19,8 @@ fn hosts_with_leftover_state() -> Outcome {
 }
 
 fn a_hardening_script_took_the_data_directory(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "useradd -r -g etcd etcd; chown -R etcd:etcd /var/lib/etcd",
-    )?;
-    scene.on(
-        1,
-        "chmod 700 /var/lib/etcd; systemctl restart --no-block $unit",
-    )?;
+    scene.on(1, "useradd -r -g etcd etcd; chown -R etcd:etcd /var/lib/etcd")?;
+    scene.on(1, "chmod 700 /var/lib/etcd; systemctl restart --no-block $unit")?;
     scene.converges("")?;
     scene.site.destroy()?.expect_ok();
     scene.on(1, "id -gn etcd | grep etcd")?;
@@ -34,10 +28,7 @@ fn a_hardening_script_took_the_data_directory(scene: &Scene) -> Outcome {
 }
 
 fn the_unit_is_masked(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "systemctl stop $unit; rm /etc/systemd/system/$unit.service",
-    )?;
+    scene.on(1, "systemctl stop $unit; rm /etc/systemd/system/$unit.service")?;
     scene.on(1, "systemctl mask $unit")?;
     scene.converges("")
 }
@@ -62,16 +53,10 @@ fn an_etcd_that_was_started_by_hand_has_the_ports(scene: &Scene) -> Outcome {
 }
 
 fn the_data_was_moved_and_a_link_left_in_its_place(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "systemctl stop $unit; mv /var/lib/etcd /mnt; ln -s /mnt/etcd /var/lib",
-    )?;
+    scene.on(1, "systemctl stop $unit; mv /var/lib/etcd /mnt; ln -s /mnt/etcd /var/lib")?;
     scene.on(1, "systemctl start $unit")?;
     scene.refuses("", &["/var/lib/etcd is a symbolic link", "bind mount"])?;
-    scene.on(
-        1,
-        "cd /var/lib; rm etcd; mkdir etcd; mount --bind /mnt/etcd etcd",
-    )?;
+    scene.on(1, "cd /var/lib; rm etcd; mkdir etcd; mount --bind /mnt/etcd etcd")?;
     scene.converges("snapshot_count = 20000")
 }
 

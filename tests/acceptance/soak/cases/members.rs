@@ -27,10 +27,7 @@ fn rejoins(scene: &Scene, number: usize) -> Outcome {
 }
 
 fn the_first_member_was_forced_into_a_cluster_of_its_own(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "cp $conf /root/conf; echo 'force-new-cluster: true' >> $conf",
-    )?;
+    scene.on(1, "cp $conf /root/conf; echo 'force-new-cluster: true' >> $conf")?;
     scene.on(1, "systemctl restart $unit; cat /root/conf > $conf")?;
     scene.until(1, "etcdctl put minority x")?;
     // It reports to the others that they were removed, and they exit.
@@ -75,10 +72,7 @@ fn the_database_of_a_member_is_damaged(scene: &Scene) -> Outcome {
 }
 
 fn a_member_got_an_older_copy_of_its_data_back(scene: &Scene) -> Outcome {
-    scene.on(
-        2,
-        "systemctl stop $unit; cp -a $data /root/older; systemctl start $unit",
-    )?;
+    scene.on(2, "systemctl stop $unit; cp -a $data /root/older; systemctl start $unit")?;
     scene.on(2, "for key in $(seq 9); do etcdctl put $key x; done")?;
     scene.on(2, "systemctl stop $unit; rm -r $data; mv /root/older $data")?;
     scene.on(2, "systemctl start --no-block $unit")?;
@@ -87,10 +81,7 @@ fn a_member_got_an_older_copy_of_its_data_back(scene: &Scene) -> Outcome {
 }
 
 fn a_member_is_listed_with_its_client_port(scene: &Scene) -> Outcome {
-    scene.on(
-        2,
-        "etcdctl member update $(member $unit) --peer-urls https://$address:2379",
-    )?;
+    scene.on(2, "etcdctl member update $(member $unit) --peer-urls https://$address:2379")?;
     scene.converges("")?;
     scene.on(2, "etcdctl member list | grep $address:2380")
 }

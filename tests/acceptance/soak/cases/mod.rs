@@ -34,9 +34,7 @@ fn run(scenario: &str, hosts: usize, members: usize, cases: &[Case]) -> Outcome 
     let is_chosen = |(name, _): &&Case| words.split(',').any(|word| name.contains(word));
     let (mut kept, mut failed) = (None, Vec::new());
     for (name, case) in cases.iter().filter(is_chosen) {
-        let scene = kept
-            .take()
-            .map_or_else(|| Scene::new(scenario, hosts, members), Ok)?;
+        let scene = kept.take().map_or_else(|| Scene::new(scenario, hosts, members), Ok)?;
         let result = catch_unwind(AssertUnwindSafe(|| case(&scene)));
         if let Err(error) = result.unwrap_or_else(|_| Err("see above".into())) {
             println!("case {name}: FAILED: {error}");

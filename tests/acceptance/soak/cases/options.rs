@@ -21,10 +21,7 @@ fn the_retention_is_a_bare_number(scene: &Scene) -> Outcome {
 }
 
 fn the_hosts_are_unknown_until_the_apply(scene: &Scene) -> Outcome {
-    let machines = format!(
-        "resource \"terraform_data\" \"vms\" {{ input = {} }}",
-        scene.nodes(1)
-    );
+    let machines = format!("resource \"terraform_data\" \"vms\" {{ input = {} }}", scene.nodes(1));
     scene.site.write("machines.tf", &machines)?;
     let nodes = "nodes = terraform_data.vms.output";
     scene.refuses(nodes, &["could lose its data", "-target"])?;
@@ -44,10 +41,7 @@ fn the_cipher_suites_are_few(scene: &Scene) -> Outcome {
 }
 
 fn a_voter_that_never_starts_was_added_to_the_only_member(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "etcdctl member add typo --peer-urls https://$address:2390",
-    )?;
+    scene.on(1, "etcdctl member add typo --peer-urls https://$address:2390")?;
     scene.refuses("", &["2390", "member:1"])?;
     scene.converges("restore {\n from = \"member:1\"\n trigger = \"typo\"\n }")
 }
@@ -55,10 +49,7 @@ fn a_voter_that_never_starts_was_added_to_the_only_member(scene: &Scene) -> Outc
 fn the_disk_has_no_room_to_defragment(scene: &Scene) -> Outcome {
     let quota = "quota_backend_bytes = 8388608";
     scene.apply(quota)?.expect_ok();
-    scene.on(
-        1,
-        "own_disk; while megabyte; do :; done; compact; fill_disk",
-    )?;
+    scene.on(1, "own_disk; while megabyte; do :; done; compact; fill_disk")?;
     scene.refuses(quota, &["defragment", "no space left on device"])?;
     scene.on(1, "etcdctl get color | grep green; rm /var/lib/etcd/filler")?;
     scene.converges(quota)

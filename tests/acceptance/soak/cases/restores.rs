@@ -20,33 +20,21 @@ fn snapshots_of_all_kinds() -> Outcome {
 }
 
 fn the_snapshot_is_a_part_of_one(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "cd /root; etcdctl snapshot save part.db; truncate -s 12288 part.db",
-    )?;
+    scene.on(1, "cd /root; etcdctl snapshot save part.db; truncate -s 12288 part.db")?;
     scene.refuses(&scene.restore("part.db")?, &["the snapshot is corrupt"])?;
     scene.serves(1)
 }
 
 fn the_snapshot_is_compressed(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "cd /root; etcdctl snapshot save packed.db; gzip packed.db",
-    )?;
+    scene.on(1, "cd /root; etcdctl snapshot save packed.db; gzip packed.db")?;
     scene.refuses(&scene.restore("packed.db.gz")?, &["decompress it"])?;
     scene.serves(1)
 }
 
 fn only_the_database_file_of_a_member_is_left(scene: &Scene) -> Outcome {
-    scene.on(
-        1,
-        "systemctl stop $unit; cp $data/member/snap/db /root; rm -r $data/member",
-    )?;
+    scene.on(1, "systemctl stop $unit; cp $data/member/snap/db /root; rm -r $data/member")?;
     scene.refuses(&scene.restore("db")?, &["member/snap/db"])?;
-    scene.on(
-        1,
-        "cd /root; { cat db; openssl dgst -sha256 -binary db; } > snapshot.db",
-    )?;
+    scene.on(1, "cd /root; { cat db; openssl dgst -sha256 -binary db; } > snapshot.db")?;
     scene.converges(&scene.restore("snapshot.db")?)
 }
 
@@ -56,20 +44,14 @@ fn the_snapshot_has_authentication_enabled(scene: &Scene) -> Outcome {
     scene.on(1, "etcdctl --user root:secret snapshot save /root/auth.db")?;
     scene.on(1, disable)?;
     scene.apply(&scene.restore("auth.db")?)?.expect_ok();
-    scene
-        .site
-        .plan()?
-        .expect_output("etcd has no user demo.client");
+    scene.site.plan()?.expect_output("etcd has no user demo.client");
     scene.on(1, disable)?;
     scene.serves(1)
 }
 
 fn the_snapshot_has_the_alarm_of_a_former_member(scene: &Scene) -> Outcome {
     scene.apply("quota_backend_bytes = 4194304")?.expect_ok();
-    scene.on(
-        1,
-        "while megabyte; do :; done; etcdctl alarm list | grep NOSPACE",
-    )?;
+    scene.on(1, "while megabyte; do :; done; etcdctl alarm list | grep NOSPACE")?;
     scene.on(1, "etcdctl snapshot save /root/alarm.db")?;
     scene.converges(&scene.restore("alarm.db")?)
 }
@@ -82,10 +64,7 @@ fn a_downgrade_was_enabled_by_hand_and_left(scene: &Scene) -> Outcome {
 
 fn an_upgrade_is_undone_with_the_snapshot_from_before(scene: &Scene) -> Outcome {
     scene.apply("version = \"3.7.3\"")?.expect_ok();
-    scene.on(
-        1,
-        "cp /var/lib/etcd/demo-before-etcd-3.6.16.db /root/before.db",
-    )?;
+    scene.on(1, "cp /var/lib/etcd/demo-before-etcd-3.6.16.db /root/before.db")?;
     scene.on(1, "etcdctl put color red")?;
     scene.converges(&(scene.restore("before.db")? + "version = \"3.5.35\""))
 }

@@ -95,11 +95,7 @@ resource "etcd_cluster" "demo" {{
         let (key, address) = (number.to_string(), host.address().to_string());
         let run =
             Run::from(host.root(&["sh", "-ec", &[PRELUDE, script].concat(), &key, &address])?);
-        if run.is_ok() {
-            Ok(())
-        } else {
-            Err(format!("`{script}` on {number}: {run}").into())
-        }
+        if run.is_ok() { Ok(()) } else { Err(format!("`{script}` on {number}: {run}").into()) }
     }
 
     /// Retries a script until it succeeds.
@@ -120,17 +116,11 @@ resource "etcd_cluster" "demo" {{
     }
 
     pub(super) fn serves(&self, number: usize) -> Outcome {
-        self.on(
-            number,
-            "etcdctl get color | grep green; etcdctl put other x",
-        )
+        self.on(number, "etcdctl get color | grep green; etcdctl put other x")
     }
 
     /// The apply fails with all of these messages.
-    #[expect(
-        clippy::print_stdout,
-        reason = "only a reader can tell whether an error is clear"
-    )]
+    #[expect(clippy::print_stdout, reason = "only a reader can tell whether an error is clear")]
     pub(super) fn refuses(&self, lines: &str, messages: &[&str]) -> Outcome {
         let run = self.apply(lines)?;
         assert_eq!(run.code, 1, "{run}");
@@ -145,8 +135,6 @@ resource "etcd_cluster" "demo" {{
     pub(super) fn restore(&self, file: &str) -> Result<String, Box<dyn Error>> {
         let home = self.site.hosts()[0].root_directory().join("root");
         fs::copy(home.join(file), self.site.directory().join(file))?;
-        Ok(format!(
-            "restore {{\n from = \"./{file}\"\n trigger = \"{file}\"\n }}\n"
-        ))
+        Ok(format!("restore {{\n from = \"./{file}\"\n trigger = \"{file}\"\n }}\n"))
     }
 }

@@ -58,12 +58,7 @@ impl Disturbance {
         let victim = random.pick(hosts);
         let (kill, most) =
             random.pick(&[(Kill::Steps, steps), (Kill::Calls, steps * CALLS_PER_STEP)]);
-        Self {
-            fault,
-            victim,
-            kill,
-            count: 1 + random.below(most),
-        }
+        Self { fault, victim, kill, count: 1 + random.below(most) }
     }
 
     /// Runs the apply, and ends the fault afterwards. Returns the number of faults and kills.
@@ -93,7 +88,8 @@ impl Disturbance {
     }
 }
 
-/// Starts an apply and returns after `count` steps or calls, with the last of them, or when it has ended.
+/// Starts an apply and returns after `count` steps or calls, with the last of them, or when it has
+/// ended.
 fn apply_until(
     site: &Site,
     kill: Kill,
@@ -104,9 +100,7 @@ fn apply_until(
     let mut log = BufReader::new(File::open(&path)?).lines();
     let output = File::create(site.directory().join(INTERRUPTED))?;
     let mut apply = site.command(&["apply", "-auto-approve", "-no-color"])?;
-    apply
-        .env("TF_LOG_PROVIDER", "debug")
-        .env("TF_LOG_PATH", &path);
+    apply.env("TF_LOG_PROVIDER", "debug").env("TF_LOG_PATH", &path);
     let mut cli = apply.stdout(output.try_clone()?).stderr(output).spawn()?;
     let mut last = "the start".to_owned();
     while count > 0 && cli.try_wait()?.is_none() {
@@ -154,7 +148,8 @@ pub(super) trait Workspace {
     /// Asks etcd and the hosts, not the provider, whether they are as configured.
     fn check(&self, config: &Self::Config) -> Outcome;
 
-    /// Whether the output of a failed apply, with its whitespace collapsed, makes the user apply another configuration first.
+    /// Whether the output of a failed apply, with its whitespace collapsed, makes the user apply
+    /// another configuration first.
     fn needs_detour(output: &str, is_last_try: bool) -> bool;
 
     /// Applies until the plan is empty, and checks the result. Returns the number of applies.
@@ -180,12 +175,9 @@ pub(super) trait Workspace {
                 }
             }
             let why = run.text.find("Error: ").or_else(|| run.text.find(" # "));
-            let why: Vec<&str> = run.text[why.unwrap_or(0)..]
-                .split_whitespace()
-                .take(120)
-                .collect();
-            self.log()
-                .report(&format!("  try {tries}: {}", why.join(" ")));
+            let why: Vec<&str> =
+                run.text[why.unwrap_or(0)..].split_whitespace().take(120).collect();
+            self.log().report(&format!("  try {tries}: {}", why.join(" ")));
             if let Some((address, id)) = suggested_import(&output) {
                 let import = self.site().command(&["import", "-no-color", address, id]);
                 printed.push(format!("import: {}", Run::from(import?.output()?)));
@@ -195,10 +187,6 @@ pub(super) trait Workspace {
                 return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);
             }
         }
-        Err(format!(
-            "{}\nno empty plan after {TRIES} applies",
-            printed.join("\n")
-        )
-        .into())
+        Err(format!("{}\nno empty plan after {TRIES} applies", printed.join("\n")).into())
     }
 }

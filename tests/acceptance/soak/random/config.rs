@@ -61,9 +61,7 @@ const EDITS: [(&str, Edit); 10] = [
     ("grow", |cluster, _, random| {
         for key in &KEYS[..cluster.sizes[1]] {
             if !cluster.nodes.contains_key(key) {
-                cluster
-                    .nodes
-                    .insert(key, random.pick(&cluster.free_hosts()));
+                cluster.nodes.insert(key, random.pick(&cluster.free_hosts()));
             }
         }
     }),
@@ -148,9 +146,7 @@ impl Cluster {
 
     pub(super) fn members<'a>(&self, site: &'a Site) -> Vec<Member<'a>> {
         let nodes = self.nodes.iter();
-        nodes
-            .map(|(key, host)| self.member(site, key, *host))
-            .collect()
+        nodes.map(|(key, host)| self.member(site, key, *host)).collect()
     }
 
     /// All members that it can ever have.
@@ -173,7 +169,8 @@ impl Config {
         }
     }
 
-    /// The configuration after a random edit for the cluster with this index, and the name of the edit.
+    /// The configuration after a random edit for the cluster with this index, and the name of the
+    /// edit.
     pub(super) fn edited(&self, cluster: usize, random: &mut Random) -> (Self, &'static str) {
         loop {
             let (mut next, (name, edit)) = (self.clone(), random.pick(&EDITS));
@@ -218,12 +215,7 @@ impl Config {
             });
         }
         all["etcd_cluster"]["demo"]["admin_user"] = json!("root");
-        for Restore {
-            cluster,
-            from,
-            target: (attribute, target),
-        } in &self.restores
-        {
+        for Restore { cluster, from, target: (attribute, target) } in &self.restores {
             let mut resource = cluster.render(site);
             // The snapshot may have authentication enabled.
             resource["admin_user"] = json!("root");

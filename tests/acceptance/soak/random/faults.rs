@@ -56,12 +56,10 @@ impl Fault {
         Self::LostCa,
     ];
 
-    /// These need to know where members and keys are, so they come before an apply and not during one.
+    /// These need to know where members and keys are, so they come before an apply and not during
+    /// one.
     pub(super) fn comes_first(self) -> bool {
-        matches!(
-            self,
-            Self::Wiped | Self::Expired | Self::ClockAhead | Self::LostCa
-        )
+        matches!(self, Self::Wiped | Self::Expired | Self::ClockAhead | Self::LostCa)
     }
 
     pub(super) fn strike(self, targets: &Targets<'_>, host: &Host) -> Outcome {
@@ -70,9 +68,7 @@ impl Fault {
             Self::Frozen => targets.freeze(host, true),
             Self::CutOff => Outage::CutOff.set(host, true),
             // The members may write between the measuring and the filling.
-            Self::FullDisk => Ok(host
-                .fill_disk(64 << 10)
-                .or_else(|_| host.fill_disk(1 << 20))?),
+            Self::FullDisk => Ok(host.fill_disk(64 << 10).or_else(|_| host.fill_disk(1 << 20))?),
             Self::MissingBucket | Self::LostBucket => {
                 let (bucket, aside) = targets.bucket_paths()?;
                 Ok(fs::rename(bucket, aside)?)

@@ -45,8 +45,7 @@ impl Workspace for Fleet<'_> {
 
     fn write(&self, config: &Config) -> Outcome {
         let resources = config.render(self.site, &self.bucket, &self.recipient);
-        self.site
-            .write("resources.tf.json", &format!("{resources:#}"))
+        self.site.write("resources.tf.json", &format!("{resources:#}"))
     }
 
     fn check(&self, config: &Config) -> Outcome {
@@ -95,20 +94,18 @@ impl Fleet<'_> {
         let disturbance = self.draw(random, &Fault::ALL, steps);
         let (last, then) = follow_up(&before, &expected, cluster, random);
         let name = before.clusters[cluster].name;
-        let detour = if last == expected {
-            before
-        } else {
-            expected.clone()
-        };
+        let detour = if last == expected { before } else { expected.clone() };
         let what = format!("{name}: {edit}, then {then}");
         self.round(&what, disturbance, [expected, last, detour])
     }
 
-    /// Changes users, roles and permissions. The first change keeps authentication enabled, and is not reverted.
+    /// Changes users, roles and permissions. The first change keeps authentication enabled, and is
+    /// not reverted.
     pub(super) fn change_rbac(&mut self, random: &mut Random, is_first: bool) -> Outcome {
         let (mut before, mut expected) = (self.config.clone(), self.config.clone());
         expected.rbac = before.rbac.edited(random, !is_first);
-        // etcd does not reveal passwords, so no plan could notice that a killed apply has set one. A revert keeps them.
+        // etcd does not reveal passwords, so no plan could notice that a killed apply has set one.
+        // A revert keeps them.
         before.rbac.password_version = expected.rbac.password_version;
         let disturbance = self.draw(random, &Fault::ALL, RBAC_STEPS);
         let (last, then) = if is_first {
@@ -116,16 +113,13 @@ impl Fleet<'_> {
         } else {
             follow_up(&before, &expected, 0, random)
         };
-        let detour = if last == expected {
-            before
-        } else {
-            expected.clone()
-        };
+        let detour = if last == expected { before } else { expected.clone() };
         let what = format!("demo: RBAC, then {then}");
         self.round(&what, disturbance, [expected, last, detour])
     }
 
-    /// Restores `demo` into two scratch clusters, compares them with its history, and destroys them.
+    /// Restores `demo` into two scratch clusters, compares them with its history, and destroys
+    /// them.
     pub(super) fn restore(&mut self, random: &mut Random) -> Outcome {
         let source = self.config.clusters[0].members(self.site);
         let chosen = restore::choose(&self.bucket, random)?;
@@ -158,8 +152,8 @@ impl Fleet<'_> {
         Disturbance::draw(random, faults, &hosts, steps)
     }
 
-    /// One disturbed apply of the first configuration, and applies of the second until convergence. If a plan refuses
-    /// that one, the user applies the third before it.
+    /// One disturbed apply of the first configuration, and applies of the second until convergence.
+    /// If a plan refuses that one, the user applies the third before it.
     fn round(
         &mut self,
         what: &str,
@@ -190,9 +184,7 @@ impl Fleet<'_> {
 
         let applies = self.converge(&last, Some(&detour))?;
         let requests = last.rbac.check(&last.clusters[0].members(self.site))?;
-        self.log.report(&format!(
-            "  applies until the plan was empty: {applies}; {requests}"
-        ));
+        self.log.report(&format!("  applies until the plan was empty: {applies}; {requests}"));
         self.config = last;
         (0..KEYS.len()).try_for_each(|host| self.clear(host))
     }
@@ -201,11 +193,9 @@ impl Fleet<'_> {
     /// its addition was reverted.
     fn clear(&self, host: usize) -> Outcome {
         let [demo, events] = &self.config.clusters;
-        for (kind, cluster) in [
-            ("etcd_backup_schedule", demo),
-            ("etcd_cluster", demo),
-            ("etcd_cluster", events),
-        ] {
+        for (kind, cluster) in
+            [("etcd_backup_schedule", demo), ("etcd_cluster", demo), ("etcd_cluster", events)]
+        {
             let owner = format!("{kind}/{}", cluster.name);
             let entry = format!("\"{owner}\":");
             let is_there = ["grep", &entry, "/var/lib/etcd-node/ledger.json"];
@@ -218,8 +208,7 @@ impl Fleet<'_> {
                     || host.root_text(&["/opt/etcd-node/current/etcd-node", "leave", &owner, &id]);
                 until(&format!("{owner} is removed"), || leave().is_ok())
                     .map_err(|error| format!("{error}: {:?}", leave()))?;
-                self.log
-                    .report(&format!("  {owner} was left on host {}", host.name()));
+                self.log.report(&format!("  {owner} was left on host {}", host.name()));
             }
         }
         Ok(())
@@ -232,8 +221,8 @@ impl Fleet<'_> {
     }
 }
 
-/// The configuration that follows an interrupted apply of `expected`. In half of the rounds, the user reverts the
-/// change or makes another one.
+/// The configuration that follows an interrupted apply of `expected`. In half of the rounds, the
+/// user reverts the change or makes another one.
 fn follow_up(
     before: &Config,
     expected: &Config,

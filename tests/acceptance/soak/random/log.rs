@@ -35,14 +35,12 @@ impl Log {
         let _ = writeln!(io::stderr(), "seed {seed}, {seconds} s: {line}");
     }
 
-    /// Prints the configuration, the last interrupted apply and the hosts' logs, and then the error.
+    /// Prints the configuration, the last interrupted apply and the hosts' logs, and then the
+    /// error.
     pub(super) fn failure(self, site: &Site, error: &(dyn Error + 'static)) {
-        for (name, most) in [
-            ("main.tf", 80),
-            ("resources.tf.json", 400),
-            (INTERRUPTED, 100),
-            (PROVIDER, 60),
-        ] {
+        for (name, most) in
+            [("main.tf", 80), ("resources.tf.json", 400), (INTERRUPTED, 100), (PROVIDER, 60)]
+        {
             if let Ok(text) = fs::read_to_string(site.directory().join(name)) {
                 let lines: Vec<&str> = text.lines().collect();
                 let end = lines[lines.len().saturating_sub(most)..].join("\n");
@@ -52,11 +50,7 @@ impl Log {
         for host in site.hosts() {
             let text = host.root_text(&["sh", "-c", DESCRIBE_HOST]);
             let text = text.unwrap_or_else(|error| error.to_string());
-            self.report(&format!(
-                "host {} ({}):\n{text}",
-                host.name(),
-                host.address()
-            ));
+            self.report(&format!("host {} ({}):\n{text}", host.name(), host.address()));
         }
         let causes = std::iter::successors(Some(error), |&error| error.source());
         let causes: Vec<String> = causes.map(ToString::to_string).collect();

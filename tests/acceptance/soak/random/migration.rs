@@ -56,7 +56,8 @@ struct Migration<'a> {
     faults: usize,
 }
 
-/// Migrates an unmanaged cluster, and returns the numbers of operations and faults. The first migration of a run is not rolled back.
+/// Migrates an unmanaged cluster, and returns the numbers of operations and faults. The first
+/// migration of a run is not rolled back.
 pub(super) fn migrate(
     host: &HostSpec,
     number: usize,
@@ -68,13 +69,7 @@ pub(super) fn migrate(
     log.report(&format!("migration of a cluster with {scheme}"));
     let hosts = vec![host.clone(); HOSTS.len()];
     let scene = Scene::new(&format!("random-join{number}"), hosts, scheme, HOSTS.len())?;
-    let mut migration = Migration {
-        scene: &scene,
-        has_tls,
-        log,
-        operations: 0,
-        faults: 0,
-    };
+    let mut migration = Migration { scene: &scene, has_tls, log, operations: 0, faults: 0 };
     let result = migration.run(rolls_back, random);
     if let Err(error) = &result {
         log.failure(&scene.site, error.as_ref());
@@ -137,11 +132,7 @@ impl Migration<'_> {
         // Without a cluster, this configuration creates only the CA.
         self.converge(&Stage::RollBack, None)?;
 
-        let port = if self.has_tls {
-            NEW_PORT
-        } else {
-            PLAINTEXT_PORT
-        };
+        let port = if self.has_tls { NEW_PORT } else { PLAINTEXT_PORT };
         scene.while_writing(port, || {
             if rolls_back {
                 self.reach(Stage::Join, random)?;
@@ -193,8 +184,7 @@ impl Migration<'_> {
         for fault in [Some(random.pick(&faults)), None] {
             let mut disturbance = Disturbance::draw(random, &faults, &HOSTS, steps);
             disturbance.fault = fault;
-            self.log
-                .report(&format!("migration: {stage:?}; {disturbance}"));
+            self.log.report(&format!("migration: {stage:?}; {disturbance}"));
             self.faults += disturbance.apply(&scene.site, &targets, self.log)?;
             if matches!(stage, Stage::Join | Stage::RollBack) {
                 scene.await_old()?;
@@ -202,8 +192,7 @@ impl Migration<'_> {
         }
         let detour = matches!(stage, Stage::RollBack | Stage::RemoveOld).then_some(&Stage::Join);
         let applies = self.converge(&stage, detour)?;
-        self.log
-            .report(&format!("  applies until the plan was empty: {applies}"));
+        self.log.report(&format!("  applies until the plan was empty: {applies}"));
         self.check_members(stage)
     }
 
@@ -226,10 +215,7 @@ impl Migration<'_> {
 
 /// The new members.
 fn members(scene: &Scene) -> [Member<'_>; 3] {
-    HOSTS.map(|host| Member {
-        port: NEW_PORT,
-        ..scene.member(host + 1)
-    })
+    HOSTS.map(|host| Member { port: NEW_PORT, ..scene.member(host + 1) })
 }
 
 fn keys(member: &Member<'_>) -> Result<BTreeSet<String>, Box<dyn Error>> {

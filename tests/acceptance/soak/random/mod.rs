@@ -1,7 +1,7 @@
 //! Random changes, restores and migrations with random faults, while clients write.
 //!
-//! `SOAK_SEED` decides what is tried, though not how processes race. After [`OPENING`], rounds begin until `SOAK_MINUTES` have
-//! passed, on average at most one in `SOAK_PACE` seconds.
+//! `SOAK_SEED` decides what is tried, though not how processes race. After [`OPENING`], rounds
+//! begin until `SOAK_MINUTES` have passed, on average at most one in `SOAK_PACE` seconds.
 
 mod apply;
 mod config;
@@ -47,14 +47,8 @@ enum Round {
 }
 
 /// The rounds of even the shortest run.
-const OPENING: [Round; 6] = [
-    Round::Migration,
-    Round::Rbac,
-    Round::Change,
-    Round::Restore,
-    Round::Change,
-    Round::Change,
-];
+const OPENING: [Round; 6] =
+    [Round::Migration, Round::Rbac, Round::Change, Round::Restore, Round::Change, Round::Change];
 
 impl Round {
     /// The long rounds are the rare ones.
@@ -119,17 +113,15 @@ fn setting(name: &str, default: u64) -> Result<u64, String> {
     number.map_err(|error| format!("{name} must be a whole number: {error}"))
 }
 
-/// The acknowledged writes that a serving member lacks. After a failed round, members may be on any host.
+/// The acknowledged writes that a serving member lacks. After a failed round, members may be on any
+/// host.
 fn lost<'a>(
     site: &Site,
     cluster: &Cluster,
     history: &'a History,
 ) -> Result<BTreeSet<&'a String>, Box<dyn Error>> {
     let members = cluster.possible_members(site);
-    let answers: Vec<_> = members
-        .iter()
-        .filter_map(|member| history.lost(member).ok())
-        .collect();
+    let answers: Vec<_> = members.iter().filter_map(|member| history.lost(member).ok()).collect();
     if answers.is_empty() || history.written.is_empty() {
         return Err(format!("{} does not serve", cluster.name).into());
     }
@@ -173,10 +165,7 @@ fn run(number: u64) -> Outcome {
         site: &site,
         bucket: Bucket::start_at(network.gateway(Family::V4))?,
         recipient: Age::new(site.directory())?.recipient,
-        log: Log {
-            seed,
-            started: Instant::now(),
-        },
+        log: Log { seed, started: Instant::now() },
         config: Config::new(),
         operations: 0,
         faults: 0,
@@ -193,9 +182,7 @@ fn run(number: u64) -> Outcome {
     let (log, mut tally) = (fleet.log, Tally::default());
     let [demo, events] = fleet.config.clusters.clone();
     let (inner, first) = record(&demo.possible_members(&site), WRITES, || {
-        record(&events.possible_members(&site), WRITES, || {
-            rounds(&mut fleet, &host, &mut tally)
-        })
+        record(&events.possible_members(&site), WRITES, || rounds(&mut fleet, &host, &mut tally))
     })?;
     let (result, second) = inner?;
     let minutes = log.started.elapsed().as_secs() / 60;
@@ -212,26 +199,17 @@ fn run(number: u64) -> Outcome {
         fleet.operations,
         fleet.faults,
         first.written.len() + second.written.len(),
-        missing
-            .as_ref()
-            .map_or_else(ToString::to_string, |keys| keys.len().to_string()),
+        missing.as_ref().map_or_else(ToString::to_string, |keys| keys.len().to_string()),
         first.longest_pause.as_secs_f64(),
         second.longest_pause.as_secs_f64(),
     ));
-    assert_eq!(
-        [&first.stale[..], &second.stale].concat(),
-        [""; 0],
-        "stale reads"
-    );
+    assert_eq!([&first.stale[..], &second.stale].concat(), [""; 0], "stale reads");
     let missing = missing?;
     assert!(missing.is_empty(), "lost writes: {missing:?}");
     for restored in &fleet.restored {
         restored.check(&first)?;
     }
-    assert!(
-        result.is_ok() && tally.failed_migrations == 0,
-        "a round has failed: SOAK_SEED={seed}"
-    );
+    assert!(result.is_ok() && tally.failed_migrations == 0, "a round has failed: SOAK_SEED={seed}");
     for round in [Round::Change, Round::Rbac, Round::Restore, Round::Migration] {
         assert!(tally.completed.contains_key(&round), "{round:?} never ran");
     }

@@ -26,22 +26,10 @@ struct Scope {
 }
 
 const SCOPES: [Scope; 4] = [
-    Scope {
-        attributes: &[("prefix", "/app/")],
-        keys: &["/app/a", "/app/inner/a"],
-    },
-    Scope {
-        attributes: &[("prefix", "/app/inner/")],
-        keys: &["/app/inner/a"],
-    },
-    Scope {
-        attributes: &[("key", "/flag")],
-        keys: &["/flag"],
-    },
-    Scope {
-        attributes: &[("key", "/m"), ("range_end", "/p")],
-        keys: &["/n"],
-    },
+    Scope { attributes: &[("prefix", "/app/")], keys: &["/app/a", "/app/inner/a"] },
+    Scope { attributes: &[("prefix", "/app/inner/")], keys: &["/app/inner/a"] },
+    Scope { attributes: &[("key", "/flag")], keys: &["/flag"] },
+    Scope { attributes: &[("key", "/m"), ("range_end", "/p")], keys: &["/n"] },
 ];
 
 #[derive(Clone, Debug, PartialEq)]
@@ -127,8 +115,8 @@ impl Rbac {
         resource
     }
 
-    /// Compares every member's lists with the configuration, and then sends each user's requests to the members in turn.
-    /// Returns a summary.
+    /// Compares every member's lists with the configuration, and then sends each user's requests to
+    /// the members in turn. Returns a summary.
     pub(super) fn check(&self, members: &[Member<'_>]) -> Result<String, Box<dyn Error>> {
         for member in members {
             expect_listed(member, "user", self.users.keys().copied().collect())?;
@@ -140,7 +128,8 @@ impl Rbac {
             if response != *expected {
                 let key = member.key;
                 return Err(format!(
-                    "`etcdctl {words}` on node {key}: {response:?} instead of {expected:?}, with {self:?}"
+                    "`etcdctl {words}` on node {key}: {response:?} instead of {expected:?}, with \
+                     {self:?}"
                 )
                 .into());
             }
@@ -155,25 +144,15 @@ impl Rbac {
     fn requests(&self) -> Vec<(String, Response)> {
         // Without authentication, etcd allows everything.
         let enforced = |response| {
-            if self.is_enabled {
-                response
-            } else {
-                Response::Allowed
-            }
+            if self.is_enabled { response } else { Response::Allowed }
         };
         let mut requests = Vec::new();
         for user in USERS {
             let login = |version| format!("--user={user}:{}", password(user, version));
-            let (current, previous) = (
-                login(self.password_version),
-                login(self.password_version - 1),
-            );
-            let fails = |login: &str| {
-                (
-                    format!("{login} get /flag"),
-                    enforced(Response::LoginFailed),
-                )
-            };
+            let (current, previous) =
+                (login(self.password_version), login(self.password_version - 1));
+            let fails =
+                |login: &str| (format!("{login} get /flag"), enforced(Response::LoginFailed));
             requests.push(fails(&previous));
             let Some(roles) = self.users.get(user) else {
                 requests.push(fails(&current));
@@ -188,11 +167,7 @@ impl Rbac {
                     let is_granted = held.any(|(scope, granted)| {
                         SCOPES[*scope].keys.contains(&key) && granted.contains(access)
                     });
-                    let response = if is_granted {
-                        Response::Allowed
-                    } else {
-                        Response::Denied
-                    };
+                    let response = if is_granted { Response::Allowed } else { Response::Denied };
                     requests.push((words, enforced(response)));
                 }
             }
@@ -216,15 +191,13 @@ fn expect_listed(member: &Member<'_>, kind: &str, expected: Vec<&str>) -> Outcom
     Ok(())
 }
 
-/// A login takes precedence over the member's certificate. Repeats a request that fails for any other reason, such as an election.
+/// A login takes precedence over the member's certificate. Repeats a request that fails for any
+/// other reason, such as an election.
 fn send(member: &Member<'_>, words: &str) -> Result<Response, Box<dyn Error>> {
     let arguments: Vec<&str> = words.split(' ').collect();
     let mut response = Err(String::new());
     let waited = until("etcd decides on a request", || {
-        response = match member
-            .etcdctl(&arguments)
-            .map_err(|error| error.to_string())
-        {
+        response = match member.etcdctl(&arguments).map_err(|error| error.to_string()) {
             Ok(_) => Ok(Response::Allowed),
             Err(error) if error.contains("permission denied") => Ok(Response::Denied),
             Err(error) if error.contains("authentication failed") => Ok(Response::LoginFailed),

@@ -81,24 +81,24 @@ fn windows(bucket: &Bucket) -> Vec<Window> {
     Chains::read(&list(bucket, DELTAS)).windows(&snapshots)
 }
 
-/// Waits until the timers, without help, have saved a delta with changes that a snapshot leads to. Returns all windows.
+/// Waits until the timers, without help, have saved a delta with changes that a snapshot leads to.
+/// Returns all windows.
 pub(super) fn await_recovery_point(bucket: &Bucket) -> Result<Vec<Window>, Box<dyn Error>> {
     let now_s = i64::try_from(UNIX_EPOCH.elapsed()?.as_secs())?;
     let is_current =
         |window: &Window| window.last.at_s >= now_s && window.last.to > window.first_revision;
-    let wait = || {
-        until("the timers save a recovery point", || {
-            windows(bucket).iter().any(is_current)
-        })
-    };
-    // After a gap, one interval starts a chain and the next adds changes to it. A failed start postpones both.
+    let wait =
+        || until("the timers save a recovery point", || windows(bucket).iter().any(is_current));
+    // After a gap, one interval starts a chain and the next adds changes to it. A failed start
+    // postpones both.
     wait()
         .or_else(|_| wait())
         .map_err(|error| format!("{error}, twice: {:#?}", found(&bucket.path(""), "")))?;
     Ok(windows(bucket))
 }
 
-/// Chooses a time and a revision from all recovery windows, one for a single member and one for three.
+/// Chooses a time and a revision from all recovery windows, one for a single member and one for
+/// three.
 pub(super) fn choose(bucket: &Bucket, random: &mut Random) -> Result<[Chosen; 2], Box<dyn Error>> {
     let windows = await_recovery_point(bucket)?;
     let sizes = random.pick(&[[1, 3], [3, 1]]);
@@ -141,8 +141,8 @@ pub(super) fn choose(bucket: &Bucket, random: &mut Random) -> Result<[Chosen; 2]
     Ok([by_time, by_revision])
 }
 
-/// The first random target that needs a delta. It advances `random` equally for any content of the bucket, so that the
-/// seed still determines later rounds.
+/// The first random target that needs a delta. It advances `random` equally for any content of the
+/// bucket, so that the seed still determines later rounds.
 fn draw(
     windows: &[Window],
     random: &mut Random,
@@ -203,7 +203,8 @@ impl Chosen {
             let mut all = original.keys().chain(copy.keys());
             if let Some(key) = all.find(|key| original.get(*key) != copy.get(*key)) {
                 return Err(format!(
-                    "{self}: node {} has {} keys, and the original had {}. {key} is {:?}, and was {:?}",
+                    "{self}: node {} has {} keys, and the original had {}. {key} is {:?}, and was \
+                     {:?}",
                     member.key,
                     copy.len(),
                     original.len(),
@@ -213,17 +214,13 @@ impl Chosen {
                 .into());
             }
         }
-        Ok(Restored {
-            what: self.to_string(),
-            revision,
-            to_time: self.to_time,
-            keys: original,
-        })
+        Ok(Restored { what: self.to_string(), revision, to_time: self.to_time, keys: original })
     }
 }
 
 impl Restored {
-    /// Checks that it has every write that was acknowledged up to its revision, and none that was made later.
+    /// Checks that it has every write that was acknowledged up to its revision, and none that was
+    /// made later.
     pub(super) fn check(&self, history: &History) -> Outcome {
         for write in &history.written {
             let pair = self.keys.get(&write.key);

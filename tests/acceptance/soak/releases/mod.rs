@@ -1,5 +1,6 @@
-//! Both compatibility promises, against a real build of each earlier release: its configurations and module calls, and the
-//! states, hosts and backups that it wrote, work unchanged with this build.
+//! Both compatibility promises, against a real build of each earlier release: its configurations
+//! and module calls, and the states, hosts and backups that it wrote, work unchanged with this
+//! build.
 
 mod options;
 
@@ -31,7 +32,8 @@ const PRE_RELEASE: [&str; 7] = [
 ];
 const RESTART_CA: &str = "restart step-ca on ";
 
-/// A second CA and cluster, on the fourth host. `HOSTS` and `MORE` stand for the variables of a release.
+/// A second CA and cluster, on the fourth host. `HOSTS` and `MORE` stand for the variables of a
+/// release.
 const MODULE_CALLS: &str = r#"
 module "ca" {
   source = "./modules/etcd-ca"
@@ -80,22 +82,12 @@ struct Case {
 
 #[test]
 fn upgrades_from_v0() -> Outcome {
-    check_upgrade(&Case {
-        name: "v0",
-        hosts: HOSTS,
-        has_backups: false,
-        repairs: &PRE_RELEASE,
-    })
+    check_upgrade(&Case { name: "v0", hosts: HOSTS, has_backups: false, repairs: &PRE_RELEASE })
 }
 
 #[test]
 fn upgrades_from_0_1_0() -> Outcome {
-    check_upgrade(&Case {
-        name: "0.1.0",
-        hosts: NODES,
-        has_backups: false,
-        repairs: &[TMPFILES],
-    })
+    check_upgrade(&Case { name: "0.1.0", hosts: NODES, has_backups: false, repairs: &[TMPFILES] })
 }
 
 #[test]
@@ -124,12 +116,7 @@ fn upgrades_from_0_4_0() -> Outcome {
 }
 
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
-    Case {
-        name,
-        hosts: NODES,
-        has_backups: true,
-        repairs,
-    }
+    Case { name, hosts: NODES, has_backups: true, repairs }
 }
 
 fn check_upgrade(case: &Case) -> Outcome {
@@ -166,18 +153,15 @@ fn check_upgrade(case: &Case) -> Outcome {
 
 /// The processes that must not be restarted, and the active timers, for each host.
 fn running(site: &Site, case: &Case) -> Result<Vec<String>, Box<dyn Error>> {
-    let ca = if case.repairs.contains(&RESTART_CA) {
-        ""
-    } else {
-        "step-ca"
-    };
+    let ca = if case.repairs.contains(&RESTART_CA) { "" } else { "step-ca" };
     let members = ["demo-1", "demo-2", "demo-3", "events-1"];
     let mut observed = Vec::new();
     for (host, member) in site.hosts().iter().zip(members) {
         let script = format!(
             "systemctl is-active etcd-{member}
              systemctl show -p Id -p MainPID -p NRestarts etcd-{member} {ca}
-             systemctl list-units --plain --no-legend --state=active 'etcd-*.timer' 'step-*.timer' | cut -d' ' -f1"
+             systemctl list-units --plain --no-legend --state=active 'etcd-*.timer' 'step-*.timer' \
+             | cut -d' ' -f1"
         );
         observed.push(host.root_text(&["sh", "-ec", &script])?);
     }
@@ -219,8 +203,7 @@ impl<'a> Scene<'a> {
 
     #[track_caller]
     fn apply(&self) -> Outcome {
-        self.follow("tofu apply && tofu plan -detailed-exitcode")
-            .map(drop)
+        self.follow("tofu apply && tofu plan -detailed-exitcode").map(drop)
     }
 
     fn copy_modules(&self, sources: &Path) -> Outcome {
@@ -237,8 +220,9 @@ impl<'a> Scene<'a> {
 
     /// Applies the release's quickstart, and calls of its modules, with its provider.
     fn create(&self, case: &Case, earlier: &Earlier) -> Outcome {
-        // The CLI takes the version from this path. It must be lower than that of this build, even while `Cargo.toml` still has the
-        // number of the last release: `init -upgrade` rejects another binary under a locked version.
+        // The CLI takes the version from this path. It must be lower than that of this build, even
+        // while `Cargo.toml` still has the number of the last release: `init -upgrade` rejects
+        // another binary under a locked version.
         let plugin = self.user.home().join(format!(
             ".terraform.d/plugins/registry.opentofu.org/etcd-fleet/etcd/0.0.1/linux_{}",
             Architecture::NATIVE
@@ -251,11 +235,7 @@ impl<'a> Scene<'a> {
         let hosts = r#"hosts = ["10.0.1.10", "10.0.1.11", "10.0.1.12"]"#;
         self.write("terraform.tfvars", hosts)?;
         self.copy_modules(&earlier.sources)?;
-        let more = if case.has_backups {
-            BACKUP_AND_CLIENT
-        } else {
-            ""
-        };
+        let more = if case.has_backups { BACKUP_AND_CLIENT } else { "" };
         let calls = MODULE_CALLS.replace("HOSTS", case.hosts);
         self.write("modules.tf", &calls.replace("MORE", more))?;
         self.follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 10.0.1.21 > .ssh/known_hosts")?;
@@ -263,7 +243,8 @@ impl<'a> Scene<'a> {
         self.apply()
     }
 
-    /// Applies the examples in `sources`. The schedule's first backup has the color green, and the snapshot has blue.
+    /// Applies the examples in `sources`. The schedule's first backup has the color green, and the
+    /// snapshot has blue.
     fn add_backups_and_client(&self, sources: &Path) -> Outcome {
         let client = example(sources, "etcd_client_certificate")?
             .replace("10.0.1.21", "10.0.1.11")
@@ -305,13 +286,13 @@ impl<'a> Scene<'a> {
                 resource["address"]
             );
         }
-        self.follow("tofu apply repairs && tofu plan -detailed-exitcode")
-            .map(drop)
+        self.follow("tofu apply repairs && tofu plan -detailed-exitcode").map(drop)
     }
 
     fn check_client(&self) -> Outcome {
-        let read = "cd /etc/etcd-client/ssl; /opt/bin/etcdctl --endpoints https://10.0.1.10:2379 --cacert etcd-demo-ca.crt \
-                    --cert etcd-demo-client.crt --key etcd-demo-client.key get color";
+        let read = "cd /etc/etcd-client/ssl; /opt/bin/etcdctl --endpoints https://10.0.1.10:2379 \
+                    --cacert etcd-demo-ca.crt --cert etcd-demo-client.crt --key \
+                    etcd-demo-client.key get color";
         let color = self.site.hosts()[1].root_text(&["sh", "-ec", &self.user.read(read)])?;
         assert_eq!(color, "color\nblue");
         Ok(())
@@ -319,7 +300,8 @@ impl<'a> Scene<'a> {
 
     /// Upgrades etcd, restores both backups, and takes another one with the schedule.
     fn upgrade_etcd_and_restore(&self) -> Outcome {
-        // Since 0.4.0, the quickstart has the newest version. A downgrade could not read its backups.
+        // Since 0.4.0, the quickstart has the newest version. A downgrade could not read its
+        // backups.
         let quickstart = fs::read_to_string(self.user.home().join("main.tf"))?;
         let is_newest = quickstart.contains("\"3.7.3\"");
         let version = if is_newest { "3.7.3" } else { "3.6.16" };
@@ -350,7 +332,8 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// The first resource of the example for a resource type, with the recipient as the guides write it.
+/// The first resource of the example for a resource type, with the recipient as the guides write
+/// it.
 fn example(sources: &Path, resource: &str) -> Result<String, Box<dyn Error>> {
     let path = sources.join(format!("examples/resources/{resource}/resource.tf"));
     let text = fs::read_to_string(path)?;

@@ -128,25 +128,22 @@ fn access_and_deltas_of_0_3_0_survive_the_upgrade_and_a_restore() -> Outcome {
 fn save_in_delta(site: &Site, color: &str) -> Outcome {
     let member = site.member(1);
     member.etcdctl(&["put", &format!("/app/{color}"), "1"])?;
-    member
-        .host
-        .root_text(&[TAKE[0], "delta", "demo", "--now"])?;
+    member.host.root_text(&[TAKE[0], "delta", "demo", "--now"])?;
     Ok(())
 }
 
-/// The copied certificates that can read the keys of their role. Also checks that `app` cannot read another key.
+/// The copied certificates that can read the keys of their role. Also checks that `app` cannot read
+/// another key.
 fn admitted(scene: &Scene<'_>) -> Result<Vec<&'static str>, Box<dyn Error>> {
     let reads = |name: &str, key: &str| {
         let script = format!(
-            "cd /root/copies; /opt/bin/etcdctl --endpoints https://10.0.1.10:2379 \
-             --cacert {name}-ca.crt --cert {name}.crt --key {name}.key get {key}"
+            "cd /root/copies; /opt/bin/etcdctl --endpoints https://10.0.1.10:2379 --cacert \
+             {name}-ca.crt --cert {name}.crt --key {name}.key get {key}"
         );
         scene.site.hosts()[3].root_text(&["sh", "-ec", &scene.user.read(&script)])
     };
     let denied = reads("app", "/other").err().ok_or("the read is denied")?;
     assert!(denied.to_string().contains("permission denied"), "{denied}");
     let names = ["app", "early", "late"].into_iter();
-    Ok(names
-        .filter(|name| reads(name, "/app/green").is_ok())
-        .collect())
+    Ok(names.filter(|name| reads(name, "/app/green").is_ok()).collect())
 }

@@ -17,10 +17,7 @@ fn a_cluster_mixes_arm64_and_amd64_members() -> Outcome {
 
     let mut client = Client::new(&scene.vm)?;
     let key = client.write()?;
-    let amd64 = tests::cluster::Member {
-        key: "2",
-        ..scene.site.member(1)
-    };
+    let amd64 = tests::cluster::Member { key: "2", ..scene.site.member(1) };
     assert_eq!(amd64.etcdctl(&["get", "--print-value-only", &key])?, "x");
     amd64.etcdctl(&["put", "key/amd64", "x"])?;
     assert!(client.keys()?.contains("key/amd64"));

@@ -1,4 +1,5 @@
-//! A client of the member on a virtual machine. It runs on the controller, so a power cut does not end it.
+//! A client of the member on a virtual machine. It runs on the controller, so a power cut does not
+//! end it.
 
 use std::{
     collections::BTreeSet,
@@ -30,16 +31,12 @@ impl Client {
     /// Uses the member's own client certificate.
     pub(super) fn new(vm: &Vm) -> Result<Self, Box<dyn Error>> {
         let read = |name: &str| vm.shell(&format!("cat /etc/etcd/ssl/{name}"));
-        let identity = Identity::from_pem(
-            read("etcd-demo-1-client.crt")?,
-            read("etcd-demo-1-client.key")?,
-        );
+        let identity =
+            Identity::from_pem(read("etcd-demo-1-client.crt")?, read("etcd-demo-1-client.key")?);
         let tls = TlsOptions::new()
             .ca_certificate(Certificate::from_pem(read("main-root_ca.crt")?))
             .identity(identity);
-        let options = ConnectOptions::new()
-            .with_connect_timeout(TIMEOUT)
-            .with_timeout(TIMEOUT);
+        let options = ConnectOptions::new().with_connect_timeout(TIMEOUT).with_timeout(TIMEOUT);
         Ok(Self {
             runtime: Builder::new_current_thread().enable_all().build()?,
             endpoint: format!("https://{}:2379", vm.address()),
@@ -109,9 +106,7 @@ impl Client {
             response.is_some()
         })?;
         let pairs = response.iter().flat_map(etcd_client::GetResponse::kvs);
-        Ok(pairs
-            .map(|pair| String::from_utf8_lossy(pair.key()).into_owned())
-            .collect())
+        Ok(pairs.map(|pair| String::from_utf8_lossy(pair.key()).into_owned()).collect())
     }
 
     /// Fails unless the member has every acknowledged write.

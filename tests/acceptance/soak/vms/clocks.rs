@@ -30,7 +30,8 @@ fn a_skewed_clock_works_or_is_named_in_the_plan() -> Outcome {
     let apply = scene.site.apply()?;
     assert!(!apply.is_ok(), "{apply}");
     apply.expect_output("one of the clocks is wrong");
-    // Only now, because under emulation the first upload of the helper can take longer than a plan waits.
+    // Only now, because under emulation the first upload of the helper can take longer than a plan
+    // waits.
     let plan = scene.site.plan()?;
     plan.expect_output(&clock);
     plan.expect_output("min behind");

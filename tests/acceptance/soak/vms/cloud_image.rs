@@ -1,4 +1,5 @@
-//! The image in `ETCD_LAB_CLOUD_IMAGE`, or a Debian image that the lab builds. cloud-init creates the login, which uses sudo.
+//! The image in `ETCD_LAB_CLOUD_IMAGE`, or a Debian image that the lab builds. cloud-init creates
+//! the login, which uses sudo.
 
 use lab::vm::Image;
 use tests::Outcome;

@@ -1,13 +1,14 @@
-//! A host on which fapolicyd denies untrusted binaries. It needs its own kernel: in a container, its fanotify marks could
-//! reach the machine's file systems.
+//! A host on which fapolicyd denies untrusted binaries. It needs its own kernel: in a container,
+//! its fanotify marks could reach the machine's file systems.
 
 use lab::vm::Image;
 use tests::Outcome;
 
 use super::scene::Scene;
 
-/// Upstream's default policy. Debian's build cannot trust files by package, so one rule trusts `/usr` instead. One
-/// file is trusted by hash, because fapolicyd 1.1.7 denies nothing while its trust database is empty.
+/// Upstream's default policy. Debian's build cannot trust files by package, so one rule trusts
+/// `/usr` instead. One file is trusted by hash, because fapolicyd 1.1.7 denies nothing while its
+/// trust database is empty.
 const ENFORCE: &str = "
 cd /usr/share/fapolicyd/sample-rules
 cp 10-* 20-* 21-* 30-* 40-* 41-* 42-* 70-* 72-* 90-* 95-* /etc/fapolicyd/rules.d/
@@ -33,9 +34,7 @@ fn a_denial_by_fapolicyd_says_what_to_allow() -> Outcome {
         assert!(enforced.is_ok(), "{enforced:?}\n{}", scene.journal());
     };
     let allow = |rule: &str| {
-        enforce(&format!(
-            "echo '{rule}' >{RULE_FILE}; systemctl restart fapolicyd"
-        ));
+        enforce(&format!("echo '{rule}' >{RULE_FILE}; systemctl restart fapolicyd"));
     };
     enforce(ENFORCE);
     let apply = scene.site.apply()?;

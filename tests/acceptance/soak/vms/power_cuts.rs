@@ -1,4 +1,5 @@
-//! The only member of a cluster loses power, so no other member can make up for what it did not sync.
+//! The only member of a cluster loses power, so no other member can make up for what it did not
+//! sync.
 
 use std::{
     collections::BTreeSet,
@@ -36,7 +37,8 @@ fn boot_and_check_control(vm: &mut Vm) -> Outcome {
     Ok(())
 }
 
-/// Cuts the power as soon as an apply logs a line with all of `words`, and boots again. That apply may fail or recover.
+/// Cuts the power as soon as an apply logs a line with all of `words`, and boots again. That apply
+/// may fail or recover.
 fn cut_during_apply(scene: &mut Scene, words: &[&str]) -> Outcome {
     scene.vm.shell(PLANT_CONTROL)?;
     let log = scene.site.directory().join("provider.log");
@@ -63,7 +65,8 @@ fn cut_during_apply(scene: &mut Scene, words: &[&str]) -> Outcome {
     booted
 }
 
-/// Runs a script until it has printed `count` lines, and cuts the power while it goes on. Returns the lines.
+/// Runs a script until it has printed `count` lines, and cuts the power while it goes on. Returns
+/// the lines.
 fn cut_during_script(
     vm: &mut Vm,
     script: &str,
@@ -92,7 +95,8 @@ fn renewal(scene: &mut Scene, client: &mut Client) -> Outcome {
     client.expect_no_loss()
 }
 
-/// Copies a backup that was acknowledged just before the cut to `backup.db.age` in the working directory.
+/// Copies a backup that was acknowledged just before the cut to `backup.db.age` in the working
+/// directory.
 fn backup(scene: &mut Scene, client: &mut Client) -> Outcome {
     let take = TAKE.join(" ");
     let script = format!(
@@ -110,7 +114,8 @@ fn backup(scene: &mut Scene, client: &mut Client) -> Outcome {
         let copy = scene.site.directory().join(format!("backup.{end}"));
         fs::write(copy, file.stdout)?;
     }
-    // The interrupted backup is either complete or has no manifest, and does not block the next one.
+    // The interrupted backup is either complete or has no manifest, and does not block the next
+    // one.
     scene.vm.shell(&format!(
         "for manifest in $(find {BACKUPS} -name '*.json'); do
             grep -q $(sha256sum <${{manifest%.json}}.db.age | cut -c -64) $manifest
@@ -134,8 +139,9 @@ fn power_cuts_during_create_renewal_backup_and_restore_lose_nothing() -> Outcome
         scene.site.plan().is_ok_and(|plan| plan.code == 0)
     })?;
 
-    // At the first cut, the new data is being built while the member serves. At the second, the member is stopped,
-    // and its old data is being moved aside. An apply may outlast a cut, so each gets its own restore.
+    // At the first cut, the new data is being built while the member serves. At the second, the
+    // member is stopped, and its old data is being moved aside. An apply may outlast a cut, so each
+    // gets its own restore.
     for call in ["RestoreData", "SetDataAside"] {
         let after_backup = client.write()?;
         scene.configure(&restore("backup.db.age", call), &schedule())?;

@@ -1,4 +1,5 @@
-//! A virtual machine beside container hosts, and the configurations that the scenarios apply to them.
+//! A virtual machine beside container hosts, and the configurations that the scenarios apply to
+//! them.
 
 use std::error::Error;
 
@@ -35,18 +36,15 @@ pub(super) struct Scene {
 }
 
 impl Scene {
-    /// A one-member cluster on the machine, with its CA on the first of the containers. Nothing is applied yet.
+    /// A one-member cluster on the machine, with its CA on the first of the containers. Nothing is
+    /// applied yet.
     pub(super) fn new(name: &str, image: Image, containers: usize) -> Result<Self, Box<dyn Error>> {
         let turn = Home::open()?.lock("vm-scenario")?;
         let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); containers])?;
         let vm = Vm::up(&Home::open()?, &site.lab, image)?;
         let scene = Self {
             ca: format!(r#"{{ host = "{}" }}"#, site.hosts()[0].address()),
-            members: vec![format!(
-                r#"{{ host = "{}", user = "{}" }}"#,
-                vm.address(),
-                vm.user()
-            )],
+            members: vec![format!(r#"{{ host = "{}", user = "{}" }}"#, vm.address(), vm.user())],
             vm,
             site,
             _turn: turn,
@@ -140,6 +138,7 @@ pub(super) fn restore(file: &str, trigger: &str) -> String {
     let identity = IDENTITY.lines().find(|line| !line.starts_with('#'));
     let identity = identity.expect("the file has a key");
     format!(
-        "restore {{\n from = \"./{file}\"\n identity = \"{identity}\"\n trigger = \"{trigger}\"\n }}"
+        "restore {{\n from = \"./{file}\"\n identity = \"{identity}\"\n trigger = \"{trigger}\"\n \
+         }}"
     )
 }

@@ -11,7 +11,8 @@ use super::{
 };
 use crate::backups::TAKE;
 
-/// Lists the wrong labels among all files that were created or changed since the marker, wherever they are.
+/// Lists the wrong labels among all files that were created or changed since the marker, wherever
+/// they are.
 const MISLABELLED: &str = "
 find / -xdev -cnewer /root/marker >/root/changed
 grep -qx /opt/bin /root/changed
@@ -24,8 +25,8 @@ const RENEW: &str = "
 for role in peer server client; do
   unit=step-renew-demo-$role.service
   mkdir /run/systemd/system/$unit.d
-  { printf '[Service]\\nExecStart=\\n'; sed -n 's/^ExecStart=.*/& --force/p' /etc/systemd/system/$unit; } \
-    >/run/systemd/system/$unit.d/force.conf
+  { printf '[Service]\\nExecStart=\\n'; sed -n 's/^ExecStart=.*/& --force/p' \
+                     /etc/systemd/system/$unit; } >/run/systemd/system/$unit.d/force.conf
 done
 systemctl daemon-reload
 for role in peer server client; do

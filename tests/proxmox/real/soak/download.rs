@@ -34,9 +34,7 @@ async fn downloads_detects_drift_and_removes() -> Outcome {
     let checksum = hex::encode(Sha256::digest(&bytes));
     site.configure(&configuration(&files.url("talos.iso"), &checksum))?;
     let applied = site.apply().await?;
-    applied
-        .expect(0)
-        .expect_output("id = \"local:iso/talos.iso\"");
+    applied.expect(0).expect_output("id = \"local:iso/talos.iso\"");
     applied.expect_output("size = 1048576");
     assert_eq!(site.server.count("GET", "/query-url-metadata"), 1);
     let there = site.server.path("pve02", "local", "iso", "talos.iso");
@@ -46,10 +44,7 @@ async fn downloads_detects_drift_and_removes() -> Outcome {
     fs::write(&there, b"cut off")?;
     site.plan().await?.expect(2);
     fs::remove_file(&there)?;
-    site.plan()
-        .await?
-        .expect(2)
-        .expect_output("will be created");
+    site.plan().await?.expect(2).expect_output("will be created");
     site.apply().await?.expect(0);
     site.plan().await?.expect(0);
 
@@ -64,14 +59,10 @@ async fn an_existing_file_and_a_wrong_checksum_are_refused() -> Outcome {
     let files = Files::new(b"content").await?;
     let wrong = "00".repeat(32);
     site.configure(&configuration(&files.url("talos.iso"), &wrong))?;
-    site.apply()
-        .await?
-        .expect(1)
-        .expect_output("checksum mismatch: got '");
+    site.apply().await?.expect(1).expect_output("checksum mismatch: got '");
     assert!(site.server.files().is_empty());
 
-    site.server
-        .put("pve02", "local", "iso", "talos.iso", b"another")?;
+    site.server.put("pve02", "local", "iso", "talos.iso", b"another")?;
     let right = hex::encode(Sha256::digest(b"content"));
     site.configure(&configuration(&files.url("talos.iso"), &right))?;
     site.apply().await?.expect(1);

@@ -21,8 +21,6 @@ output "reported" {
 "#,
     )?;
     let applied = site.apply().await?;
-    applied
-        .expect(0)
-        .expect_output("reported = \"pve01,pve02,pve03 resources 0\"");
+    applied.expect(0).expect_output("reported = \"pve01,pve02,pve03 resources 0\"");
     Ok(())
 }

@@ -26,28 +26,22 @@ output "id" {{ value = proxmox_virtual_environment_file.image.id }}
 
 #[tokio::test]
 async fn uploads_detects_drift_and_removes_with_a_token_and_with_a_ticket() -> Outcome {
-    for (login, storage, node) in [
-        (Login::Token, "local", "pve01"),
-        (Login::Password, "resources", "pve02"),
-    ] {
+    for (login, storage, node) in
+        [(Login::Token, "local", "pve01"), (Login::Password, "resources", "pve02")]
+    {
         let site = Site::new(login)?;
         let bytes: Vec<u8> = (0..3_000_000_u32).flat_map(u32::to_le_bytes).collect();
         let path = site.file("image.iso", &bytes)?;
         site.configure(&configuration(&path, storage, node))?;
         let applied = site.apply().await?;
-        applied
-            .expect(0)
-            .expect_output(&format!("id = \"{storage}:iso/talos.iso\""));
+        applied.expect(0).expect_output(&format!("id = \"{storage}:iso/talos.iso\""));
         let there = site.server.path(node, storage, "iso", "talos.iso");
         assert!(fs::read(&there)? == bytes);
         assert_eq!(site.server.count("POST", "/upload"), 1);
         site.plan().await?.expect(0);
 
         fs::remove_file(&there)?;
-        site.plan()
-            .await?
-            .expect(2)
-            .expect_output("will be created");
+        site.plan().await?.expect(2).expect_output("will be created");
         site.apply().await?.expect(0);
         assert!(fs::read(&there)? == bytes);
 

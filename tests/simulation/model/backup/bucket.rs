@@ -28,38 +28,22 @@ pub(crate) fn recipient() -> &'static str {
 pub(crate) fn serve(world: &Shared) {
     let world = world.clone();
     in_process::serve(move |sent| {
-        let target = sent
-            .uri
-            .strip_prefix(ENDPOINT)
-            .expect("a request to the store");
-        let headers = sent
-            .headers
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        let target = sent.uri.strip_prefix(ENDPOINT).expect("a request to the store");
+        let headers =
+            sent.headers.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let request = cloud::Request {
             headers: headers.collect(),
             body: sent.body.to_vec(),
             ..cloud::Request::new(sent.method, target)
         };
-        let cloud::Reply {
-            status,
-            headers,
-            body,
-            ..
-        } = locked(&world).bucket.answer(request);
-        in_process::Response {
-            status,
-            headers,
-            body,
-        }
+        let cloud::Reply { status, headers, body, .. } = locked(&world).bucket.answer(request);
+        in_process::Response { status, headers, body }
     });
 }
 
 fn decrypt(object: &[u8]) -> Vec<u8> {
     let (sender, pieces) = tokio::sync::mpsc::channel(1);
-    sender
-        .try_send(Ok(object.to_vec()))
-        .expect("room for one piece");
+    sender.try_send(Ok(object.to_vec())).expect("room for one piece");
     drop(sender);
     // The reader blocks, which Tokio forbids on its own threads.
     let reading = thread::spawn(|| {
@@ -69,10 +53,7 @@ fn decrypt(object: &[u8]) -> Vec<u8> {
             .read_to_end(&mut content)
             .map(|_| content)
     });
-    reading
-        .join()
-        .expect("decrypting does not panic")
-        .expect("an intact object")
+    reading.join().expect("decrypting does not panic").expect("an intact object")
 }
 
 impl World {
@@ -91,14 +72,12 @@ impl World {
 
     /// The plaintext of the object at a presigned URL.
     pub(crate) fn download(&mut self, url: &str) -> Option<Vec<u8>> {
-        let reply = self
-            .bucket
-            .answer(cloud::Request::new("GET", url.strip_prefix(ENDPOINT)?));
+        let reply = self.bucket.answer(cloud::Request::new("GET", url.strip_prefix(ENDPOINT)?));
         (reply.status == 200).then(|| decrypt(&reply.body))
     }
 
-    /// The first and the last point that each complete snapshot leads to. This reads the contents of snapshots and deltas,
-    /// whereas the provider decides by their names.
+    /// The first and the last point that each complete snapshot leads to. This reads the contents
+    /// of snapshots and deltas, whereas the provider decides by their names.
     pub(crate) fn recoverable(&self) -> Vec<(Point, Point)> {
         let objects = &self.bucket.whole;
         let ending = |end| {

@@ -1,4 +1,5 @@
-//! Backups. The objects have the real names, manifests and encryption; only their plaintext is the model's.
+//! Backups. The objects have the real names, manifests and encryption; only their plaintext is the
+//! model's.
 
 pub(crate) mod bucket;
 mod schedule;

@@ -32,10 +32,7 @@ fn json(value: &impl serde::Serialize) -> String {
 fn series(job: &Job) -> String {
     let prefix = job.s3.as_ref().map_or("", |s3| &s3.prefix);
     delta::folder(prefix, &job.cluster)
-        + &delta::series(Owner {
-            cluster_id: &job.cluster_id,
-            schedule: job.name.as_str(),
-        })
+        + &delta::series(Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() })
 }
 
 impl World {
@@ -51,18 +48,14 @@ impl World {
 
     /// Runs the oneshot service with this unit file. Only those of schedules have an effect.
     pub(crate) fn run_service(&mut self, key: &NodeKey, unit: &str) -> CallResult {
-        let command = unit
-            .lines()
-            .find(|line| line.starts_with("ExecStart="))
-            .unwrap_or_default();
+        let command = unit.lines().find(|line| line.starts_with("ExecStart=")).unwrap_or_default();
         let result = match command.split(' ').collect::<Vec<_>>()[..] {
-            [_, "backup", schedule] => self
-                .job(key, schedule)
-                .and_then(|job| self.run_schedule(key, &job))
-                .map(drop),
-            [_, "delta", schedule] => self
-                .job(key, schedule)
-                .and_then(|job| self.save_delta(key, &job)),
+            [_, "backup", schedule] => {
+                self.job(key, schedule).and_then(|job| self.run_schedule(key, &job)).map(drop)
+            }
+            [_, "delta", schedule] => {
+                self.job(key, schedule).and_then(|job| self.save_delta(key, &job))
+            }
             _ => Ok(()),
         };
         result.map_err(|error| match error {
@@ -80,18 +73,13 @@ impl World {
                 .iter()
                 .filter(|(_, unit)| unit.is_up)
                 .filter_map(|(name, _)| name.strip_suffix(".timer"));
-            let files = timers.filter_map(|stem| {
-                host.files
-                    .get(&names::unit_file(&format!("{stem}.service")))
-            });
+            let files = timers
+                .filter_map(|stem| host.files.get(&names::unit_file(&format!("{stem}.service"))));
             let files =
                 files.filter(|file| file.content.contains(&format!("/etcd-node {command} ")));
             services.extend(files.map(|file| (key.clone(), file.content.clone())));
         }
-        if services
-            .iter()
-            .any(|(key, unit)| self.run_service(key, unit).is_ok())
-        {
+        if services.iter().any(|(key, unit)| self.run_service(key, unit).is_ok()) {
             self.log(format!("a timer saves a {command} at {:?}", self.point()));
         }
     }
@@ -111,9 +99,7 @@ impl World {
         };
         self.read_snapshot(
             key,
-            job.members
-                .iter()
-                .map(|member| (member.node.to_string(), query(member))),
+            job.members.iter().map(|member| (member.node.to_string(), query(member))),
         )
     }
 
@@ -135,12 +121,7 @@ impl World {
             sha256: sha256(snapshot.to_text().as_bytes()),
             object_size: object.len() as u64,
             sealed: Sealed::Recipients(recipients(job).to_vec()),
-            ..Manifest::draft(
-                job.cluster.as_str(),
-                &job.cluster_id,
-                &source.node,
-                self.now_ms,
-            )
+            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &source.node, self.now_ms)
         };
         let Some(s3) = &job.s3 else {
             let path = format!(
@@ -149,29 +130,19 @@ impl World {
                 job.cluster,
                 name.snapshot()
             );
-            self.host(key)
-                .files
-                .insert(path.clone(), File::public(snapshot.to_text()));
+            self.host(key).files.insert(path.clone(), File::public(snapshot.to_text()));
             return Ok((path, manifest));
         };
         let folder = backup::folder(&s3.prefix, &job.cluster);
+        self.bucket.whole.insert(format!("{folder}{}", name.snapshot()), object);
         self.bucket
             .whole
-            .insert(format!("{folder}{}", name.snapshot()), object);
-        self.bucket.whole.insert(
-            format!("{folder}{}", name.manifest()),
-            json(&manifest).into_bytes(),
-        );
+            .insert(format!("{folder}{}", name.manifest()), json(&manifest).into_bytes());
         if job.deltas.is_some() {
             let base = self.chain(job).1;
-            self.bucket
-                .whole
-                .insert(series(job) + &base.path(), Vec::new());
+            self.bucket.whole.insert(series(job) + &base.path(), Vec::new());
         }
-        Ok((
-            format!("s3://{}/{folder}{}", s3.bucket, name.snapshot()),
-            manifest,
-        ))
+        Ok((format!("s3://{}/{folder}{}", s3.bucket, name.snapshot()), manifest))
     }
 
     /// Takes a backup, and records it on the host.
@@ -191,32 +162,19 @@ impl World {
 
     pub(crate) fn save_access(&mut self, key: &NodeKey, job: &Job) -> CallResult {
         let (rules, revoked) = (self.database.rules.stored(), self.hosts[key].revoked());
-        let Some(s3) = job
-            .s3
-            .as_ref()
-            .filter(|_| rules.revision > 1 || !revoked.is_empty())
-        else {
+        let Some(s3) = job.s3.as_ref().filter(|_| rules.revision > 1 || !revoked.is_empty()) else {
             return Ok(());
         };
         self.require_quorum(key)?;
         let manifest = Manifest {
             client_name: job.client_name.clone(),
             revoked: Some(revoked),
-            ..Manifest::draft(
-                job.cluster.as_str(),
-                &job.cluster_id,
-                key.as_str(),
-                self.now_ms,
-            )
+            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, key.as_str(), self.now_ms)
         };
         let folder = backup::folder(&s3.prefix, &job.cluster);
-        if let Some(name) = access::RecordName::next(
-            &self.list(&folder),
-            &manifest,
-            &rules,
-            job.name.as_str(),
-            "",
-        ) {
+        if let Some(name) =
+            access::RecordName::next(&self.list(&folder), &manifest, &rules, job.name.as_str(), "")
+        {
             let rules = hex::encode(
                 store::seal(rules.to_json().as_bytes(), recipients(job)).expect("valid recipients"),
             );
@@ -237,22 +195,13 @@ impl World {
 
     /// The entries of a schedule's chain, and the marker that a snapshot would get now.
     fn chain(&self, job: &Job) -> (Vec<Entry>, Entry) {
-        let entries: Vec<Entry> = self
-            .list(&series(job))
-            .iter()
-            .filter_map(|file| Entry::parse(&file.path))
-            .collect();
-        let voters = self
-            .member_list
-            .iter()
-            .filter(|member| !member.is_learner)
-            .map(|member| member.id);
+        let entries: Vec<Entry> =
+            self.list(&series(job)).iter().filter_map(|file| Entry::parse(&file.path)).collect();
+        let voters =
+            self.member_list.iter().filter(|member| !member.is_learner).map(|member| member.id);
         let revision = self.point().revision;
-        let timeline = Timeline::current(
-            &entries,
-            delta::membership(self.cluster_id, voters),
-            revision,
-        );
+        let timeline =
+            Timeline::current(&entries, delta::membership(self.cluster_id, voters), revision);
         (
             entries,
             Entry {
@@ -265,7 +214,8 @@ impl World {
         )
     }
 
-    /// Saves the writes since the last delta. A chain that cannot continue starts again with a snapshot.
+    /// Saves the writes since the last delta. A chain that cannot continue starts again with a
+    /// snapshot.
     fn save_delta(&mut self, key: &NodeKey, job: &Job) -> CallResult {
         self.source(key, job)?;
         let (entries, head) = self.chain(job);
@@ -274,22 +224,11 @@ impl World {
             Some(from) => from,
             None => self.run_schedule(key, job).map(|_| head.from)?,
         };
-        let entry = Entry {
-            kind: delta::Kind::Delta,
-            from,
-            ..head
-        };
-        let content = json(&Delta {
-            after: Point {
-                revision: from,
-                ..self.point()
-            },
-            to: entry.to,
-        });
+        let entry = Entry { kind: delta::Kind::Delta, from, ..head };
+        let content =
+            json(&Delta { after: Point { revision: from, ..self.point() }, to: entry.to });
         let object = store::seal(content.as_bytes(), recipients(job)).expect("valid recipients");
-        self.bucket
-            .whole
-            .insert(series(job) + &entry.path(), object);
+        self.bucket.whole.insert(series(job) + &entry.path(), object);
         let progress = Progress {
             format: delta::PROGRESS_FORMAT,
             fingerprint: job.fingerprint(),

@@ -52,9 +52,7 @@ impl Snapshot {
 
     pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
         let content = &bytes[..bytes.len().checked_sub(CHECKSUM_BYTES)?];
-        serde_json::from_slice(content)
-            .ok()
-            .filter(|found: &Self| found.to_bytes() == bytes)
+        serde_json::from_slice(content).ok().filter(|found: &Self| found.to_bytes() == bytes)
     }
 }
 
@@ -79,10 +77,7 @@ impl Host {
             return failed(Kind::ChecksumMismatch, "the snapshot is corrupt");
         };
         snapshot.rules.carry_over(&header.rules);
-        let file = File {
-            mode: 0o400,
-            ..File::public(snapshot.to_text())
-        };
+        let file = File { mode: 0o400, ..File::public(snapshot.to_text()) };
         Ok(StageSnapshotResponse {
             outcome: outcome(self.write(&header.owner, &header.path, file)),
             storage_version: String::new(),
@@ -107,9 +102,8 @@ impl Host {
     ) -> CallResult<Snapshot> {
         let mut snapshot = self.staged(&header.path)?;
         self.files.remove(&header.path);
-        for delta in serde_json::Deserializer::from_slice(deltas)
-            .into_iter::<Delta>()
-            .map_while(Result::ok)
+        for delta in
+            serde_json::Deserializer::from_slice(deltas).into_iter::<Delta>().map_while(Result::ok)
         {
             if !delta.continues(snapshot.point) {
                 return violation(format!("{delta:?} is replayed on {:?}", snapshot.point));
@@ -117,10 +111,7 @@ impl Host {
             snapshot.point.revision = snapshot.point.revision.max(delta.to.min(revision));
         }
         if snapshot.point.revision != revision {
-            return failed(
-                Kind::ChecksumMismatch,
-                "the deltas do not lead to the revision",
-            );
+            return failed(Kind::ChecksumMismatch, "the deltas do not lead to the revision");
         }
         self.stage(header, &snapshot.to_bytes())?;
         Ok(snapshot)
@@ -134,9 +125,8 @@ impl World {
         from: &NodeKey,
         members: impl IntoIterator<Item = (String, EtcdQuery)>,
     ) -> CallResult<(SnapshotSource, Snapshot)> {
-        let mut facts = members
-            .into_iter()
-            .map(|(node, query)| (node, self.query_etcd(from, &query)));
+        let mut facts =
+            members.into_iter().map(|(node, query)| (node, self.query_etcd(from, &query)));
         let Some((node, fact)) =
             facts.find(|(_, fact)| fact.linearizable && fact.denied.is_empty())
         else {

@@ -55,24 +55,14 @@ impl Rules {
     }
 
     pub(crate) fn response(self) -> ReadRbacResponse {
-        let permission = |Permission {
-                              key,
-                              range_end,
-                              access,
-                          }| EtcdPermission {
-            access,
-            key,
-            range_end,
-        };
+        let permission =
+            |Permission { key, range_end, access }| EtcdPermission { access, key, range_end };
         ReadRbacResponse {
             is_enabled: self.is_enabled,
             users: self
                 .users
                 .into_iter()
-                .map(|(name, roles)| EtcdUser {
-                    name,
-                    roles: roles.into_iter().collect(),
-                })
+                .map(|(name, roles)| EtcdUser { name, roles: roles.into_iter().collect() })
                 .collect(),
             roles: self
                 .roles
@@ -88,24 +78,15 @@ impl Rules {
 
     /// Whether a client with this user name has any permission.
     pub(crate) fn admits(&self, user: &str) -> bool {
-        let mut roles = self
-            .users
-            .get(user)
-            .into_iter()
-            .flatten()
-            .filter_map(|role| self.roles.get(role));
+        let mut roles =
+            self.users.get(user).into_iter().flatten().filter_map(|role| self.roles.get(role));
         !self.is_enabled || roles.any(|permissions| !permissions.is_empty())
     }
 
     /// `None` if the request names a user or a role that does not exist.
     fn change(&mut self, request: ChangeRbacRequest) -> Option<()> {
         let action = request.action();
-        let ChangeRbacRequest {
-            user,
-            role,
-            permission,
-            ..
-        } = request;
+        let ChangeRbacRequest { user, role, permission, .. } = request;
         match action {
             Action::Enable => {
                 self.users.insert(ROOT.to_owned(), [ROOT.to_owned()].into());
@@ -123,11 +104,7 @@ impl Rules {
                 }
             }
             Action::GrantPermission | Action::RevokePermission => {
-                let EtcdPermission {
-                    access,
-                    key,
-                    range_end,
-                } = permission.unwrap_or_default();
+                let EtcdPermission { access, key, range_end } = permission.unwrap_or_default();
                 let permissions = self.roles.get_mut(&role)?;
                 permissions.retain(|other| other.key != key || other.range_end != range_end);
                 permissions.extend((action == Action::GrantPermission).then_some(Permission {
@@ -164,9 +141,7 @@ impl Host {
     }
 
     pub(crate) fn common_name(&self, path: &str) -> &str {
-        self.certificates
-            .get(path)
-            .map_or("", |certificate| &certificate.fact.common_name)
+        self.certificates.get(path).map_or("", |certificate| &certificate.fact.common_name)
     }
 }
 
@@ -174,11 +149,10 @@ impl World {
     /// Whether the member on `to` takes the helper on `from` for the user root.
     pub(crate) fn is_root(&self, from: &NodeKey, to: &NodeKey, query: &EtcdQuery) -> bool {
         let host = &self.hosts[from];
-        self.process(to)
-            .is_some_and(|process| match &process.token_key {
-                Some(key) => host.token_key(&query.key_path) == Some(key),
-                None => host.common_name(&query.certificate_path) == ROOT,
-            })
+        self.process(to).is_some_and(|process| match &process.token_key {
+            Some(key) => host.token_key(&query.key_path) == Some(key),
+            None => host.common_name(&query.certificate_path) == ROOT,
+        })
     }
 
     /// With authentication, every call of the helper needs the user root.
@@ -206,15 +180,9 @@ impl World {
         {
             return violation("enabling authentication locks the provider out of a member");
         }
-        let is_open = |key| {
-            self.process(key)
-                .is_some_and(|process| process.token_key.is_some())
-        };
+        let is_open = |key| self.process(key).is_some_and(|process| process.token_key.is_some());
         if request.action() == Action::Disable && self.hosts.keys().any(is_open) {
-            return failed(
-                Kind::InvalidRequest,
-                "members may admit clients without a certificate",
-            );
+            return failed(Kind::InvalidRequest, "members may admit clients without a certificate");
         }
         self.database
             .rules

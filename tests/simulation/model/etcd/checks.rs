@@ -23,7 +23,8 @@ impl World {
         let (listed, cluster_version) = (self.member_list.len(), self.cluster_minor);
         let downgrade_target = self.downgrade_target;
         format!(
-            "{listed} listed, cluster version 3.{cluster_version}, downgrade target {downgrade_target:?}: {}",
+            "{listed} listed, cluster version 3.{cluster_version}, downgrade target \
+             {downgrade_target:?}: {}",
             members.join("; ")
         )
     }
@@ -31,9 +32,7 @@ impl World {
     /// Checks that the member of a node runs as configured.
     pub(crate) fn check_member(&self, key: &NodeKey) -> Result<(), String> {
         let (config, host) = (&self.desired, &self.hosts[key]);
-        let process = self
-            .process(key)
-            .ok_or_else(|| format!("{key} does not run"))?;
+        let process = self.process(key).ok_or_else(|| format!("{key} does not run"))?;
         if process.uses_proxy || host.files.contains_key(&names::proxy_unit_file(key)) {
             return Err(format!("{key} still has its proxy"));
         }
@@ -48,47 +47,21 @@ impl World {
             without_bootstrap_options(parse(&file.content))
                 != without_bootstrap_options(process.options.clone())
         }) {
-            return Err(format!(
-                "{key} runs with other options than its configuration file has"
-            ));
+            return Err(format!("{key} runs with other options than its configuration file has"));
         }
         let node = &config.nodes[key];
         let option = |name: &str| {
-            process
-                .options
-                .get(name)
-                .map_or("", |value| value.trim_matches('"'))
-                .to_owned()
+            process.options.get(name).map_or("", |value| value.trim_matches('"')).to_owned()
         };
         let member = names::member(key);
         let data = format!("{}/{member}", config.disks.data);
-        let wal = config
-            .disks
-            .wal
-            .as_ref()
-            .map(|wal| format!("{wal}/{member}.wal/wal"));
+        let wal = config.disks.wal.as_ref().map(|wal| format!("{wal}/{member}.wal/wal"));
         for (what, actual, expected) in [
-            (
-                "version",
-                process.version.to_string(),
-                config.version.to_string(),
-            ),
+            ("version", process.version.to_string(), config.version.to_string()),
             ("user", process.user.clone(), config.user().to_owned()),
-            (
-                "snapshot count",
-                option("snapshot-count"),
-                config.snapshot_count.to_string(),
-            ),
-            (
-                "heartbeat interval",
-                option("heartbeat-interval"),
-                "250".to_owned(),
-            ),
-            (
-                "peer URL",
-                option("listen-peer-urls"),
-                config.peer_url(node),
-            ),
+            ("snapshot count", option("snapshot-count"), config.snapshot_count.to_string()),
+            ("heartbeat interval", option("heartbeat-interval"), "250".to_owned()),
+            ("peer URL", option("listen-peer-urls"), config.peer_url(node)),
             (
                 "client URL",
                 names::resolve(&option("advertise-client-urls")),

@@ -35,32 +35,22 @@ impl World {
     /// The last acknowledged write.
     pub(crate) fn point(&self) -> Point {
         let start = self.database.start;
-        Point {
-            revision: start.revision + self.acknowledged.cast_signed(),
-            ..start
-        }
+        Point { revision: start.revision + self.acknowledged.cast_signed(), ..start }
     }
 
-    /// Forgets a cluster of which no member is left, so that the next member to start creates a new one.
+    /// Forgets a cluster of which no member is left, so that the next member to start creates a new
+    /// one.
     pub(crate) fn end_cluster(&mut self) {
         let next = self.database.start.history + 1;
         self.database = Database {
-            start: Point {
-                lineage: next,
-                history: next,
-                revision: 0,
-            },
+            start: Point { lineage: next, history: next, revision: 0 },
             ..Database::default()
         };
         self.member_list.clear();
         self.cluster_id += 1;
         self.cluster_minor = self.desired.version.minor;
-        (
-            self.acknowledged,
-            self.leader,
-            self.downgrade_target,
-            self.disrupted,
-        ) = (0, None, None, None);
+        (self.acknowledged, self.leader, self.downgrade_target, self.disrupted) =
+            (0, None, None, None);
         self.recovery = Recovery::None;
     }
 
@@ -74,20 +64,12 @@ impl World {
 
     fn quota_bytes(&self, key: &NodeKey) -> Option<i64> {
         let quota = self.process(key)?.options.get("quota-backend-bytes");
-        Some(
-            quota
-                .and_then(|quota| quota.parse().ok())
-                .unwrap_or(DEFAULT_QUOTA_BYTES),
-        )
+        Some(quota.and_then(|quota| quota.parse().ok()).unwrap_or(DEFAULT_QUOTA_BYTES))
     }
 
     /// Clients overwrite keys until etcd raises the NOSPACE alarm.
     pub(crate) fn fill_database(&mut self) {
-        let quota = self
-            .hosts
-            .keys()
-            .filter_map(|key| self.quota_bytes(key))
-            .min();
+        let quota = self.hosts.keys().filter_map(|key| self.quota_bytes(key)).min();
         if let Some(quota) = quota
             && self.commit()
         {
@@ -99,22 +81,19 @@ impl World {
     /// Returns whether there was anything to compact.
     pub(crate) fn compact(&mut self) -> bool {
         self.effects.push(Effect::Compaction);
-        let (freed, revision) = (
-            std::mem::take(&mut self.database.history_bytes),
-            self.point().revision,
-        );
+        let (freed, revision) =
+            (std::mem::take(&mut self.database.history_bytes), self.point().revision);
         for host in self.hosts.values_mut().filter(|host| host.data.is_some()) {
             host.fragmented_bytes += freed;
         }
         std::mem::replace(&mut self.database.compacted_revision, revision) != revision
     }
 
-    /// Returns whether there was an alarm. The next write raises it again if a member is still over its quota.
+    /// Returns whether there was an alarm. The next write raises it again if a member is still over
+    /// its quota.
     pub(crate) fn disarm(&mut self) -> bool {
-        let is_full = |key| {
-            self.quota_bytes(key)
-                .is_some_and(|quota| self.file_bytes(key) >= quota)
-        };
+        let is_full =
+            |key| self.quota_bytes(key).is_some_and(|quota| self.file_bytes(key) >= quota);
         let stays = self.hosts.keys().any(is_full);
         std::mem::replace(&mut self.database.has_space_alarm, stays)
     }

@@ -25,11 +25,7 @@ pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
 
 /// The `data-dir` and the WAL directory.
 pub(super) fn data_paths(options: &BTreeMap<String, String>) -> [String; 2] {
-    let path = |name| {
-        options
-            .get(name)
-            .map(|path| path.trim_matches('"').to_owned())
-    };
+    let path = |name| options.get(name).map(|path| path.trim_matches('"').to_owned());
     let data = path("data-dir").unwrap_or_default();
     let wal = path("wal-dir").unwrap_or_else(|| format!("{data}/member/wal"));
     [data, wal]

@@ -9,16 +9,11 @@ use crate::model::{
 
 impl World {
     pub(crate) fn voters(&self) -> usize {
-        self.member_list
-            .iter()
-            .filter(|member| !member.is_learner)
-            .count()
+        self.member_list.iter().filter(|member| !member.is_learner).count()
     }
 
     pub(crate) fn votes(&self, id: u64) -> bool {
-        self.member_list
-            .iter()
-            .any(|member| member.id == id && !member.is_learner)
+        self.member_list.iter().any(|member| member.id == id && !member.is_learner)
     }
 
     /// Whether the member's data belongs to the current cluster, not to a replaced one.
@@ -50,28 +45,26 @@ impl World {
             })
         };
         let mut keys: Vec<NodeKey> = self.hosts.keys().filter(is_connected).cloned().collect();
-        // A member behind a blocked peer port still dials its peers, but two such members cannot talk to each other.
+        // A member behind a blocked peer port still dials its peers, but two such members cannot
+        // talk to each other.
         let mut has_blocked = false;
         keys.retain(|key| {
-            let is_blocked = self
-                .process(key)
-                .is_some_and(|process| self.is_blocked(key, process.peer_url()));
+            let is_blocked =
+                self.process(key).is_some_and(|process| self.is_blocked(key, process.peer_url()));
             !is_blocked || !std::mem::replace(&mut has_blocked, true)
         });
         self.largest_trusting_group(keys)
     }
 
-    /// Whether the proxies lead from the URL in the member list to a member, and its certificate is valid for that URL.
+    /// Whether the proxies lead from the URL in the member list to a member, and its certificate is
+    /// valid for that URL.
     fn is_routed(&self, key: &NodeKey, process: &Process, url: &str) -> bool {
         if !process.uses_proxy {
             return false;
         }
         let host = &self.hosts[key];
-        let [from, to] = [
-            url,
-            process.options["initial-advertise-peer-urls"].trim_matches('"'),
-        ]
-        .map(|url| url.trim_start_matches("https://"));
+        let [from, to] = [url, process.options["initial-advertise-peer-urls"].trim_matches('"')]
+            .map(|url| url.trim_start_matches("https://"));
         let certificate = host.certificates.get(&process.peer_tls.certificate_path);
         let mut valid_for = certificate
             .iter()
@@ -86,15 +79,9 @@ impl World {
     fn has_matching_peer_certificate(&self, key: &NodeKey, process: &Process) -> bool {
         let authority = process.peer_url().trim_start_matches("https://");
         let (host, _) = authority.rsplit_once(':').unwrap_or_default();
-        let certificate = self.hosts[key]
-            .certificates
-            .get(&process.peer_tls.certificate_path);
+        let certificate = self.hosts[key].certificates.get(&process.peer_tls.certificate_path);
         certificate.is_some_and(|certificate| {
-            certificate
-                .fact
-                .ip_addresses
-                .iter()
-                .any(|address| address == host)
+            certificate.fact.ip_addresses.iter().any(|address| address == host)
         })
     }
 
@@ -136,13 +123,7 @@ impl World {
 
     pub(super) fn serving(&self) -> Vec<NodeKey> {
         let connected = self.connected();
-        let voters = connected
-            .iter()
-            .filter(|key| self.votes(self.member_id(key)));
-        if voters.count() >= quorum(self.voters()) {
-            connected
-        } else {
-            Vec::new()
-        }
+        let voters = connected.iter().filter(|key| self.votes(self.member_id(key)));
+        if voters.count() >= quorum(self.voters()) { connected } else { Vec::new() }
     }
 }

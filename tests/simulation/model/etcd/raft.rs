@@ -15,10 +15,7 @@ impl World {
             return Ok(());
         }
         let current = self.leader;
-        if voting
-            .iter()
-            .any(|key| Some(self.member_id(key)) == current)
-        {
+        if voting.iter().any(|key| Some(self.member_id(key)) == current) {
             return Ok(());
         }
         let logs: Vec<(u64, u64)> = voting
@@ -51,7 +48,8 @@ impl World {
         Ok(())
     }
 
-    /// Commits an entry on the leader and on the smallest possible quorum. Returns false if there is none.
+    /// Commits an entry on the leader and on the smallest possible quorum. Returns false if there
+    /// is none.
     pub(crate) fn commit(&mut self) -> bool {
         let mut voting = self.voting();
         let leads = |key: &NodeKey| Some(self.member_id(key)) == self.leader;
@@ -83,7 +81,8 @@ impl World {
         true
     }
 
-    /// Replicates the acknowledged entries to a quorum of the current members, which precedes any change of the member list.
+    /// Replicates the acknowledged entries to a quorum of the current members, which precedes any
+    /// change of the member list.
     pub(crate) fn replicate_to_quorum(&mut self) {
         let mut voting = self.voting();
         voting.sort_by_key(|key| Reverse(self.hosts[key].data.map(|data| data.index)));
@@ -117,20 +116,15 @@ impl World {
 
     fn leader_index(&self) -> Option<u64> {
         let leader = self.leader?;
-        let of_leader = |host: &Host| {
-            host.data
-                .filter(|data| data.member_id == leader)
-                .map(|data| data.index)
-        };
+        let of_leader =
+            |host: &Host| host.data.filter(|data| data.member_id == leader).map(|data| data.index);
         self.hosts.values().find_map(of_leader)
     }
 
     /// Whether a learner has the leader's whole log.
     pub(crate) fn has_caught_up(&self, id: u64) -> bool {
         let mut data = self.hosts.values().filter_map(|host| host.data);
-        let index = data
-            .find(|data| data.member_id == id)
-            .map(|data| data.index);
+        let index = data.find(|data| data.member_id == id).map(|data| data.index);
         index.is_some() && index == self.leader_index() && self.now_ms >= self.transfer_ends_ms
     }
 }

@@ -57,20 +57,15 @@ impl World {
         let link = command.split_whitespace().next().unwrap_or_default();
         let binary = host.files.get(link).map_or("", |link| &link.content);
         let version = link.rsplit_once("/etcd-").unwrap_or_default().1;
-        let configuration_path = command
-            .split_once("--config-file=")
-            .unwrap_or_default()
-            .1
-            .to_owned();
+        let configuration_path =
+            command.split_once("--config-file=").unwrap_or_default().1.to_owned();
         let version = Version::parse(version).expect("a version in the name of the binary");
         let user = value("User=");
         let user = user.unwrap_or_default().to_owned();
         let can_read_data = host.users.contains(&user) && host.data_user == user;
-        let (Some(binary), Some(configuration), true) = (
-            host.files.get(binary),
-            host.files.get(&configuration_path),
-            can_read_data,
-        ) else {
+        let (Some(binary), Some(configuration), true) =
+            (host.files.get(binary), host.files.get(&configuration_path), can_read_data)
+        else {
             return Ok(());
         };
         let options = parse(&configuration.content);
@@ -80,10 +75,8 @@ impl World {
             return Ok(());
         };
         let client_key = names::certificate(key, Role::Client).replace(".crt", ".key");
-        let token_key = host
-            .token_key(&client_key)
-            .filter(|_| !client_tls.requires_certificate)
-            .cloned();
+        let token_key =
+            host.token_key(&client_key).filter(|_| !client_tls.requires_certificate).cloned();
         if host.has_stale_data()
             || host.has_lost_address(&options["listen-peer-urls"])
             || (!client_tls.requires_certificate && token_key.is_none())
@@ -92,9 +85,7 @@ impl World {
         }
         let paths = data_paths(&options);
         if host.data.is_some() && host.data_paths != paths {
-            return violation(format!(
-                "{key} starts in {paths:?}, but its data is elsewhere"
-            ));
+            return violation(format!("{key} starts in {paths:?}, but its data is elsewhere"));
         }
         if !host.directories.contains_key(&paths[0]) {
             return Ok(());
@@ -144,17 +135,16 @@ impl World {
         Ok(())
     }
 
-    /// The first start of a member without data. Returns its ID, or `None` if etcd refuses to start.
+    /// The first start of a member without data. Returns its ID, or `None` if etcd refuses to
+    /// start.
     fn bootstrap(
         &mut self,
         key: &NodeKey,
         options: &BTreeMap<String, String>,
     ) -> CallResult<Option<u64>> {
         let initial = options["initial-cluster"].trim_matches('"').to_owned();
-        let initial: Vec<(&str, &str)> = initial
-            .split(',')
-            .filter_map(|entry| entry.split_once('='))
-            .collect();
+        let initial: Vec<(&str, &str)> =
+            initial.split(',').filter_map(|entry| entry.split_once('=')).collect();
         let is_new = options["initial-cluster-state"] == "new";
         if is_new && self.member_list.is_empty() {
             if self.desired.restore.is_some() {
@@ -173,28 +163,22 @@ impl World {
                 });
             }
         }
-        let is_known = |(_, url): &(&str, &str)| {
-            self.member_list
-                .iter()
-                .any(|member| member.peer_url == *url)
-        };
+        let is_known =
+            |(_, url): &(&str, &str)| self.member_list.iter().any(|member| member.peer_url == *url);
         let is_same = initial.len() == self.member_list.len() && initial.iter().all(is_known);
         if !is_new && (!self.has_quorum() || !is_same) {
             // "member count is unequal", "unmatched member", or no peer answers.
             return Ok(None);
         }
         let url = options["initial-advertise-peer-urls"].trim_matches('"');
-        let Some(member) = self
-            .member_list
-            .iter()
-            .find(|member| member.peer_url == url)
-        else {
+        let Some(member) = self.member_list.iter().find(|member| member.peer_url == url) else {
             return Ok(None);
         };
         let id = member.id;
         if self.confirmed_members.contains(&id) {
             if (is_new && self.has_quorum()) || !self.votes(id) {
-                // "has already been bootstrapped". A learner has confirmed nothing that counts, and panics.
+                // "has already been bootstrapped". A learner has confirmed nothing that counts, and
+                // panics.
                 return Ok(None);
             }
             return violation(format!(

@@ -6,13 +6,11 @@ use semver::Version;
 use crate::model::world::{CallResult, World, violation};
 
 impl World {
-    /// A member can read only data of its own minor version or of the one before. The data of a removed member has not
-    /// followed the cluster's version.
+    /// A member can read only data of its own minor version or of the one before. The data of a
+    /// removed member has not followed the cluster's version.
     pub(super) fn check_data_version(&mut self, key: &NodeKey, version: &Version) -> CallResult {
         let cluster_version = self.cluster_minor;
-        let is_removed = self.hosts[key]
-            .data
-            .is_some_and(|data| !self.is_listed(data.member_id));
+        let is_removed = self.hosts[key].data.is_some_and(|data| !self.is_listed(data.member_id));
         let is_readable = (cluster_version..=cluster_version + 1).contains(&version.minor);
         if !is_readable && !is_removed {
             return violation(format!(

@@ -30,9 +30,7 @@ pub(super) async fn change_rbac(
             world.require_connection(key, request.etcd.as_ref())?;
             world.change_rules(key, request)?;
             world.database.rules.changes += 1;
-            Ok(wire::MemberResponse {
-                outcome: outcome(true),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(true) })
         })
         .await
 }
@@ -42,14 +40,12 @@ pub(super) async fn seal_token_key(
     request: wire::SealTokenKeyRequest,
 ) -> Answer<wire::SealTokenKeyResponse> {
     helper
-        .on_host(
-            move |world, key| match world.hosts[key].files.get(&request.path) {
-                Some(file) => Ok(wire::SealTokenKeyResponse {
-                    sealed: file.content.clone().into_bytes(),
-                }),
-                None => failed(Kind::InvalidRequest, "there is no token key"),
-            },
-        )
+        .on_host(move |world, key| match world.hosts[key].files.get(&request.path) {
+            Some(file) => {
+                Ok(wire::SealTokenKeyResponse { sealed: file.content.clone().into_bytes() })
+            }
+            None => failed(Kind::InvalidRequest, "there is no token key"),
+        })
         .await
 }
 
@@ -60,15 +56,10 @@ pub(super) async fn read_rules(
     helper
         .on_host(move |world, key| {
             let host = &world.hosts[key];
-            let saved = host
-                .files
-                .get(&request.saved_path)
-                .map(|file| file.content.clone());
+            let saved = host.files.get(&request.saved_path).map(|file| file.content.clone());
             let current = (host.data.is_some() && host.data_paths[0] == request.data_path)
                 .then(|| world.database.rules.stored().to_json());
-            Ok(wire::ReadRulesResponse {
-                rules: saved.into_iter().chain(current).collect(),
-            })
+            Ok(wire::ReadRulesResponse { rules: saved.into_iter().chain(current).collect() })
         })
         .await
 }
@@ -79,14 +70,9 @@ pub(super) async fn save_access(
 ) -> Answer<wire::SaveAccessResponse> {
     helper
         .on_host(move |world, key| {
-            let job = world
-                .job(key, "k8s")
-                .ok()
-                .filter(|job| job.cluster_id == request.cluster_id);
+            let job = world.job(key, "k8s").ok().filter(|job| job.cluster_id == request.cluster_id);
             job.iter().try_for_each(|job| world.save_access(key, job))?;
-            Ok(wire::SaveAccessResponse {
-                schedules: job.is_some().into(),
-            })
+            Ok(wire::SaveAccessResponse { schedules: job.is_some().into() })
         })
         .await
 }

@@ -22,14 +22,9 @@ pub(super) async fn read_snapshot(
         .on_host(move |world, key| {
             let (source, snapshot) =
                 world.read_snapshot(key, BTreeMap::from_iter(request.members))?;
-            let parts = [
-                Part::Source(source),
-                Part::Chunk(snapshot.to_bytes().into()),
-            ];
+            let parts = [Part::Source(source), Part::Chunk(snapshot.to_bytes().into())];
             Ok(tokio_stream::iter(
-                parts
-                    .map(|part| wire::ReadSnapshotResponse { part: Some(part) })
-                    .map(Ok),
+                parts.map(|part| wire::ReadSnapshotResponse { part: Some(part) }).map(Ok),
             ))
         })
         .await
@@ -80,16 +75,15 @@ pub(super) async fn list_backups(
             };
             let mut backups = complete(&world.list(&folder(&s3.prefix, &job.cluster)));
             backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
-            let latest = backups
-                .iter()
-                .take(request.limit as usize)
-                .map(|(name, size)| wire::StoredBackup {
+            let latest = backups.iter().take(request.limit as usize).map(|(name, size)| {
+                wire::StoredBackup {
                     path: name.snapshot(),
                     schedule: name.schedule.clone(),
                     taken_s: name.taken_s,
                     size_bytes: *size,
                     passed_restore_test: None,
-                });
+                }
+            });
             Ok(wire::ListBackupsResponse {
                 count: backups.len() as u64,
                 latest: latest.collect(),
@@ -105,9 +99,7 @@ pub(super) async fn download_snapshot(
 ) -> Answer<wire::StageSnapshotResponse> {
     helper
         .on_host(move |world, key| match world.download(&request.url) {
-            Some(snapshot) => world
-                .host(key)
-                .stage(&request.header.unwrap_or_default(), &snapshot),
+            Some(snapshot) => world.host(key).stage(&request.header.unwrap_or_default(), &snapshot),
             None => failed(Kind::DownloadFailed, "the server returned 404"),
         })
         .await
@@ -125,9 +117,7 @@ pub(super) async fn stage_snapshot(
     while let Some(Part::Chunk(chunk)) = parts.message().await?.and_then(|next| next.part) {
         bytes.extend_from_slice(&chunk);
     }
-    helper
-        .on_host(move |world, key| world.host(key).stage(&header, &bytes))
-        .await
+    helper.on_host(move |world, key| world.host(key).stage(&header, &bytes)).await
 }
 
 pub(super) async fn replay_deltas(

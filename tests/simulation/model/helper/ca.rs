@@ -15,9 +15,7 @@ pub(super) async fn offer_key(
     _: wire::OfferKeyRequest,
 ) -> Answer<wire::OfferKeyResponse> {
     let recipient = recipient(helper);
-    helper
-        .perform(|_| Ok(wire::OfferKeyResponse { recipient }))
-        .await
+    helper.perform(|_| Ok(wire::OfferKeyResponse { recipient })).await
 }
 
 pub(super) async fn initialise_ca(
@@ -43,9 +41,7 @@ pub(super) async fn seal_ca(
     helper
         .on_ca(move |ca| {
             Ok(wire::SealCaResponse {
-                sealed: serde_json::to_vec(&(request.recipient, ca))
-                    .expect("plain data")
-                    .into(),
+                sealed: serde_json::to_vec(&(request.recipient, ca)).expect("plain data").into(),
             })
         })
         .await
@@ -70,16 +66,9 @@ pub(super) async fn place_ca(
             }
             let host = world.host(key);
             host.enter(&request.owner, &request.id)?;
-            let is_changed = host.place_ca(
-                &request.ca_directory,
-                CaCopy {
-                    owner: request.owner,
-                    ..copy
-                },
-            )?;
-            Ok(wire::PlaceCaResponse {
-                outcome: outcome(is_changed),
-            })
+            let is_changed =
+                host.place_ca(&request.ca_directory, CaCopy { owner: request.owner, ..copy })?;
+            Ok(wire::PlaceCaResponse { outcome: outcome(is_changed) })
         })
         .await
 }
@@ -89,7 +78,5 @@ pub(super) async fn retire_ca(
     helper: &Helper,
     request: wire::RetireCaRequest,
 ) -> Answer<wire::TakeOverResponse> {
-    helper
-        .on_ca(move |_| failed(Kind::Conflict, format!("{} runs no step-ca", request.unit)))
-        .await
+    helper.on_ca(move |_| failed(Kind::Conflict, format!("{} runs no step-ca", request.unit))).await
 }

@@ -20,11 +20,7 @@ pub(super) async fn create_certificate_request(
             if request.user != "root" && !host.users.contains(&request.user) {
                 return failed(Kind::NotFound, format!("there is no user {}", request.user));
             }
-            let names = [
-                vec![request.common_name],
-                request.dns_names,
-                request.ip_addresses,
-            ];
+            let names = [vec![request.common_name], request.dns_names, request.ip_addresses];
             Ok(wire::CreateCertificateRequestResponse {
                 csr_pem: names.map(|names| names.join(",")).join("\n"),
                 key: Outcome::Added.into(),
@@ -114,9 +110,7 @@ pub(super) async fn enter_consumer(
     let consumer = request.consumer.unwrap_or_default();
     helper
         .on_ca(move |ca| {
-            Ok(wire::EnterConsumerResponse {
-                outcome: outcome(ca.register(consumer)?),
-            })
+            Ok(wire::EnterConsumerResponse { outcome: outcome(ca.register(consumer)?) })
         })
         .await
 }
@@ -129,15 +123,11 @@ pub(super) async fn forget_consumer(
     helper
         .on_ca(move |ca| {
             let consumers = &mut ca.consumers;
-            let is_it = consumers
-                .get(&consumer.name)
-                .is_some_and(|known| known.id == consumer.id);
+            let is_it = consumers.get(&consumer.name).is_some_and(|known| known.id == consumer.id);
             if is_it {
                 consumers.remove(&consumer.name);
             }
-            Ok(wire::ForgetConsumerResponse {
-                outcome: outcome(is_it),
-            })
+            Ok(wire::ForgetConsumerResponse { outcome: outcome(is_it) })
         })
         .await
 }

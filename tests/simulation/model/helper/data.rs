@@ -16,9 +16,7 @@ pub(super) async fn set_data_aside(
     helper
         .on_host(move |world, key| {
             world.set_aside(key, &request.path)?;
-            Ok(wire::SetDataAsideResponse {
-                moved_to: "/var/lib/etcd/deleted".to_owned(),
-            })
+            Ok(wire::SetDataAsideResponse { moved_to: "/var/lib/etcd/deleted".to_owned() })
         })
         .await
 }
@@ -35,22 +33,16 @@ pub(super) async fn take_over(
     if stops {
         // The host may lose power between any two of these.
         let stopped = unit.clone();
-        helper
-            .on_host(move |world, key| world.stop_unmanaged_unit(key, &stopped))
-            .await?;
+        helper.on_host(move |world, key| world.stop_unmanaged_unit(key, &stopped)).await?;
         helper
             .on_host(move |world, key| {
                 world.retire_unmanaged_unit(key, &unit);
                 Ok(())
             })
             .await?;
-        helper
-            .on_host(move |world, key| world.move_unmanaged_data(key, &request))
-            .await?;
+        helper.on_host(move |world, key| world.move_unmanaged_data(key, &request)).await?;
     }
-    Ok(Response::new(wire::TakeOverResponse {
-        outcome: outcome(is_changed || stops),
-    }))
+    Ok(Response::new(wire::TakeOverResponse { outcome: outcome(is_changed || stops) }))
 }
 
 pub(super) async fn retire_job(
@@ -60,9 +52,7 @@ pub(super) async fn retire_job(
     let job = request.job;
     helper
         .on_host(move |world, key| {
-            Ok(wire::TakeOverResponse {
-                outcome: outcome(world.host(key).jobs.remove(&job)),
-            })
+            Ok(wire::TakeOverResponse { outcome: outcome(world.host(key).jobs.remove(&job)) })
         })
         .await
 }
@@ -77,8 +67,7 @@ pub(super) async fn keep_snapshot(
             world.require_quorum(key)?;
             let modified_ms = world.now_ms;
             let host = world.host(key);
-            host.files
-                .retain(|other, _| !other.starts_with(&request.former));
+            host.files.retain(|other, _| !other.starts_with(&request.former));
             let kept = File {
                 modified_ms,
                 mode: 0o600,
@@ -101,9 +90,7 @@ pub(super) async fn restore_data(
 ) -> Answer<wire::RestoreDataResponse> {
     helper
         .on_host(move |world, key| {
-            Ok(wire::RestoreDataResponse {
-                outcome: outcome(world.restore(key, &request)?),
-            })
+            Ok(wire::RestoreDataResponse { outcome: outcome(world.restore(key, &request)?) })
         })
         .await
 }
@@ -116,10 +103,7 @@ pub(super) async fn find_v2_content(
     helper
         .on_host(move |world, key| {
             if !world.hosts[key].files.contains_key(&request.binary) {
-                return failed(
-                    Kind::CommandFailed,
-                    format!("starting {} failed", request.binary),
-                );
+                return failed(Kind::CommandFailed, format!("starting {} failed", request.binary));
             }
             Ok(wire::FindV2ContentResponse::default())
         })

@@ -80,7 +80,12 @@ pub(super) async fn ensure(
     helper: &Helper,
     request: wire::EnsureRequest,
 ) -> Answer<wire::EnsureResponse> {
-    let is_generation = |item: &wire::Item| matches!(&item.item, Some(wire::item::Item::File(file)) if file.path.starts_with(names::GENERATIONS));
+    let is_generation = |item: &wire::Item| {
+        matches!(
+            &item.item,
+                Some(wire::item::Item::File(file)) if file.path.starts_with(names::GENERATIONS)
+        )
+    };
     locked(&helper.world).is_apply_ending |= request.items.iter().any(is_generation);
     let (items, owner) = (request.items, request.owner.clone());
     let (id, manifest, ports) = (request.id, request.manifest, request.ports);
@@ -122,9 +127,7 @@ pub(super) async fn install(
     }
     let header = header.ok_or_else(|| Status::invalid_argument("no header"))?;
     if header.only_if_present {
-        return helper
-            .on_host(|_, _| Ok(wire::InstallResponse::default()))
-            .await;
+        return helper.on_host(|_, _| Ok(wire::InstallResponse::default())).await;
     }
     helper
         .on_host(move |world, key| {
@@ -143,8 +146,7 @@ pub(super) async fn install(
                 is_changed |=
                     host.write(&header.owner, directory, file(world::Kind::Directory, ""));
             }
-            host.recorded
-                .insert(header.directory.clone(), header.archive_sha256.clone());
+            host.recorded.insert(header.directory.clone(), header.archive_sha256.clone());
             for binary in &header.binaries {
                 let path = format!("{}/{}", header.directory, binary.name);
                 is_changed |= host.write(&header.owner, &path, file(world::Kind::File, &path));
@@ -173,7 +175,8 @@ pub(super) async fn control_unit(
         world.control(key, &request).map(|done| (done, is_member))
     });
     let (is_changed, is_member) = changed.await?.into_inner();
-    // A start is done when the member serves. Any stop is waited for, and does not count towards the limit.
+    // A start is done when the member serves. Any stop is waited for, and does not count towards
+    // the limit.
     loop {
         let progress = helper.on_host(move |world, key| match verb {
             Verb::Start | Verb::Restart | Verb::Stop
@@ -199,9 +202,7 @@ pub(super) async fn control_unit(
             return Err(status(&helper.world, error));
         }
     }
-    Ok(Response::new(wire::ControlUnitResponse {
-        outcome: outcome(is_changed),
-    }))
+    Ok(Response::new(wire::ControlUnitResponse { outcome: outcome(is_changed) }))
 }
 
 pub(super) async fn remove(
@@ -228,13 +229,10 @@ pub(super) async fn write_journal(
     helper
         .on_host(move |world, key| {
             let started_ms = world.now_ms;
-            world.host(key).journal.insert(
-                entry.owner.clone(),
-                wire::JournalEntry {
-                    started_ms,
-                    ..entry
-                },
-            );
+            world
+                .host(key)
+                .journal
+                .insert(entry.owner.clone(), wire::JournalEntry { started_ms, ..entry });
             Ok(wire::WriteJournalResponse {})
         })
         .await
@@ -248,15 +246,11 @@ pub(super) async fn clear_journal(
     helper
         .on_host(move |world, key| {
             let journal = &mut world.host(key).journal;
-            let is_it = journal
-                .get(&request.owner)
-                .is_some_and(|entry| entry.id == id);
+            let is_it = journal.get(&request.owner).is_some_and(|entry| entry.id == id);
             if is_it {
                 journal.remove(&request.owner);
             }
-            Ok(wire::ClearJournalResponse {
-                outcome: outcome(is_it),
-            })
+            Ok(wire::ClearJournalResponse { outcome: outcome(is_it) })
         })
         .await
 }

@@ -13,10 +13,7 @@ pub(super) async fn add_learner(
     helper: &Helper,
     request: wire::AddLearnerRequest,
 ) -> Answer<wire::AddLearnerResponse> {
-    let wire::AddLearnerRequest {
-        peer_urls: urls,
-        etcd,
-    } = request;
+    let wire::AddLearnerRequest { peer_urls: urls, etcd } = request;
     helper
         .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
@@ -32,11 +29,7 @@ pub(super) async fn promote_learner(
     helper: &Helper,
     request: wire::MemberRequest,
 ) -> Answer<wire::MemberResponse> {
-    let wire::MemberRequest {
-        member_id: id,
-        etcd,
-        ..
-    } = request;
+    let wire::MemberRequest { member_id: id, etcd, .. } = request;
     helper
         .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
@@ -50,9 +43,7 @@ pub(super) async fn promote_learner(
                     "{key} is promoted while it can still start without data"
                 ));
             }
-            Ok(wire::MemberResponse {
-                outcome: outcome(world.promote(via, id)?),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(world.promote(via, id)?) })
         })
         .await
 }
@@ -61,11 +52,7 @@ pub(super) async fn remove_member(
     helper: &Helper,
     request: wire::MemberRequest,
 ) -> Answer<wire::MemberResponse> {
-    let wire::MemberRequest {
-        member_id: id,
-        etcd,
-        ..
-    } = request;
+    let wire::MemberRequest { member_id: id, etcd, .. } = request;
     helper
         .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
@@ -74,9 +61,7 @@ pub(super) async fn remove_member(
             if kept && !world.has_quorum_of_data() && !world.is_excused() {
                 return violation("the voters with data are no longer a quorum");
             }
-            Ok(wire::MemberResponse {
-                outcome: outcome(is_changed),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(is_changed) })
         })
         .await
 }
@@ -85,19 +70,13 @@ pub(super) async fn move_leader(
     helper: &Helper,
     request: wire::MemberRequest,
 ) -> Answer<wire::MemberResponse> {
-    let wire::MemberRequest {
-        member_id: id,
-        etcd,
-        ..
-    } = request;
+    let wire::MemberRequest { member_id: id, etcd, .. } = request;
     helper
         .on_host(move |world, from| {
             let receiver = world.receiver(from, etcd.as_ref());
             world.unreachable_leader = world.leader.filter(|_| receiver.is_err());
             let from = &receiver?;
-            Ok(wire::MemberResponse {
-                outcome: outcome(world.move_leader(from, id)?),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(world.move_leader(from, id)?) })
         })
         .await
 }
@@ -110,9 +89,7 @@ pub(super) async fn update_member(
         .on_host(move |world, via| {
             world.require_connection(via, request.etcd.as_ref())?;
             let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
-            Ok(wire::MemberResponse {
-                outcome: outcome(is_changed),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(is_changed) })
         })
         .await
 }
@@ -125,11 +102,7 @@ pub(super) async fn maintain(
     let answer = helper
         .on_host(move |world, via| {
             world.require_connection(via, request.etcd.as_ref())?;
-            let minor = request
-                .version
-                .split('.')
-                .nth(1)
-                .and_then(|minor| minor.parse().ok());
+            let minor = request.version.split('.').nth(1).and_then(|minor| minor.parse().ok());
             let is_changed = match request.work() {
                 Work::Downgrade => world.set_downgrade(via, minor)?,
                 Work::CancelDowngrade => world.set_downgrade(via, None)?,
@@ -142,9 +115,7 @@ pub(super) async fn maintain(
                 Work::Disarm => world.require_quorum(via).map(|()| world.disarm())?,
                 Work::DisarmCorrupt => world.require_quorum(via).map(|()| false)?,
             };
-            Ok(wire::MemberResponse {
-                outcome: outcome(is_changed),
-            })
+            Ok(wire::MemberResponse { outcome: outcome(is_changed) })
         })
         .await;
     if is_slow {

@@ -1,4 +1,5 @@
-//! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes a host.
+//! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes
+//! a host.
 
 mod access;
 mod backups;
@@ -49,8 +50,7 @@ impl Drop for Helper {
         let mut world = locked(&self.world);
         world.closed_connections.insert(self.connection);
         if let Some(host) = world.hosts.get_mut(key) {
-            host.locks
-                .retain(|_, lock| lock.connection != self.connection);
+            host.locks.retain(|_, lock| lock.connection != self.connection);
         }
     }
 }
@@ -81,11 +81,7 @@ impl World {
             Location::Host(key) => self.hosts[key].answers(),
             Location::Ca(authority) => self.cas[authority].is_reachable,
         };
-        if answers {
-            Ok(())
-        } else {
-            Err(CallError::Unreachable)
-        }
+        if answers { Ok(()) } else { Err(CallError::Unreachable) }
     }
 }
 
@@ -99,11 +95,8 @@ fn status(world: &Shared, error: CallError) -> Status {
         }
         CallError::Failed(kind, reason) => (kind, reason),
     };
-    let failure = wire::Failure {
-        kind: kind.into(),
-        message: message.clone(),
-        ..wire::Failure::default()
-    };
+    let failure =
+        wire::Failure { kind: kind.into(), message: message.clone(), ..wire::Failure::default() };
     Status::with_details(Code::Aborted, message, failure.encode_to_vec().into())
 }
 
@@ -120,9 +113,7 @@ impl Helper {
             let result = {
                 let mut world = locked(&world);
                 let passed = world.advance();
-                passed
-                    .and_then(|()| world.answers(&location))
-                    .and_then(|()| work(&mut world))
+                passed.and_then(|()| world.answers(&location)).and_then(|()| work(&mut world))
             };
             result.map_err(|error| status(&world, error))
         });
@@ -146,15 +137,11 @@ impl Helper {
         work: impl FnOnce(&mut CaCopy) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
         let location = self.location.clone();
-        self.perform(move |world| work(world.ca_at(&location)?))
-            .await
+        self.perform(move |world| work(world.ca_at(&location)?)).await
     }
 
     /// Fails the run: no resource has a reason to make this call.
     fn unexpected<T>(&self, call: &str) -> Answer<T> {
-        Err(status(
-            &self.world,
-            CallError::Violation(format!("unexpected call: {call}")),
-        ))
+        Err(status(&self.world, CallError::Violation(format!("unexpected call: {call}"))))
     }
 }

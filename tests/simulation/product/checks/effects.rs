@@ -10,15 +10,8 @@ use crate::{
 };
 
 /// The words with which a plan announces that members stop serving.
-const DISRUPTIONS: [&str; 7] = [
-    "restart",
-    "stop",
-    "restore",
-    "defragment",
-    "upgrade",
-    "force",
-    "downgrade",
-];
+const DISRUPTIONS: [&str; 7] =
+    ["restart", "stop", "restore", "defragment", "upgrade", "force", "downgrade"];
 
 /// The words with which a plan says that a restore returns less than the store has.
 const OMISSIONS: [&str; 2] = ["No deltas are replayed", "no unbroken chain leads to them"];
@@ -55,12 +48,9 @@ impl Run {
                     .push(Check::Promise.finding(format!("the plan did not announce {effect:?}")));
             }
         }
-        let restarts = steps.iter().filter_map(|step| {
-            step.split_once("restart node ")?
-                .1
-                .split([' ', ';', ','])
-                .next()
-        });
+        let restarts = steps
+            .iter()
+            .filter_map(|step| step.split_once("restart node ")?.1.split([' ', ';', ',']).next());
         let announced: Vec<String> = restarts.map(str::to_owned).collect();
         let sorted = |keys: &[String]| {
             let mut keys = keys.to_vec();
@@ -85,16 +75,11 @@ impl Run {
             Ordering::Greater => self.user.blueprint.to_revision.is_none(),
         };
         if !is_right {
-            let from = self
-                .world()
-                .desired
-                .restore
-                .clone()
-                .expect("a restore")
-                .from;
-            self.findings.push(Check::Restore.finding(format!(
-                "the restore from {from} returned {point:?}, not {target:?}"
-            )));
+            let from = self.world().desired.restore.clone().expect("a restore").from;
+            self.findings
+                .push(Check::Restore.finding(format!(
+                    "the restore from {from} returned {point:?}, not {target:?}"
+                )));
         }
     }
 }

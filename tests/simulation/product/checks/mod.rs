@@ -1,4 +1,5 @@
-//! The invariants of a run. The checks compare the model with what a user reads, and use nothing of the planner.
+//! The invariants of a run. The checks compare the model with what a user reads, and use nothing of
+//! the planner.
 
 mod access;
 mod effects;
@@ -35,10 +36,7 @@ pub(crate) struct Finding {
 
 impl Check {
     pub(crate) fn finding(self, detail: impl Into<String>) -> Finding {
-        Finding {
-            check: self,
-            detail: detail.into(),
-        }
+        Finding { check: self, detail: detail.into() }
     }
 }
 

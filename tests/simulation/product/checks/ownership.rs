@@ -23,9 +23,7 @@ fn voters(world: &World) -> BTreeSet<NodeKey> {
 /// The ID and the name of each resource that a host has.
 fn resources(world: &World) -> BTreeSet<(String, String)> {
     let entries = world.hosts.values().flat_map(|host| &host.ledger);
-    entries
-        .map(|(owner, entry)| (owner.clone(), entry.id.clone()))
-        .collect()
+    entries.map(|(owner, entry)| (owner.clone(), entry.id.clone())).collect()
 }
 
 impl Run {
@@ -35,11 +33,8 @@ impl Run {
         let stale = self.user.history[self.user.history.len() - age].clone();
         self.complete().await?;
         let current = mem::replace(&mut self.world().desired, stale.cluster.clone());
-        let known = stale
-            .cluster
-            .nodes
-            .iter()
-            .filter(|(key, node)| current.nodes.get(*key) == Some(node));
+        let known =
+            stale.cluster.nodes.iter().filter(|(key, node)| current.nodes.get(*key) == Some(node));
         let result = self
             .apply_elsewhere(
                 &[stale.configuration],
@@ -61,7 +56,8 @@ impl Run {
         .await
     }
 
-    /// Applies each configuration in turn, in a workspace that has `state` and has recorded the members on `known`.
+    /// Applies each configuration in turn, in a workspace that has `state` and has recorded the
+    /// members on `known`.
     async fn apply_elsewhere(
         &self,
         configurations: &[Configuration],
@@ -71,9 +67,7 @@ impl Run {
         let members = &voters(&self.world()) - known;
         let mut foreign = resources(&self.world());
         foreign.retain(|(_, id)| {
-            state
-                .values()
-                .all(|object| object.values.get("id").as_str() != Some(id))
+            state.values().all(|object| object.values.get("id").as_str() != Some(id))
         });
         for configuration in configurations {
             self.world().log("another workspace plans");

@@ -34,26 +34,15 @@ fn check(world: &World, user: &User) -> Result<(), String> {
         world.member_list.len() == members.len() && world.voting().len() == members.len(),
         "the voters are not the nodes",
     )?;
+    require(!world.database.has_space_alarm, "the cluster accepts no writes")?;
     require(
-        !world.database.has_space_alarm,
-        "the cluster accepts no writes",
-    )?;
-    require(
-        USERS
-            .iter()
-            .all(|name| world.database.rules.admits(name) == blueprint.admits(name)),
+        USERS.iter().all(|name| world.database.rules.admits(name) == blueprint.admits(name)),
         "the rules are not the configured ones",
     )?;
     let has_ca = |key: &NodeKey| {
-        world.hosts[key]
-            .ca
-            .as_ref()
-            .is_some_and(|copy| copy.consumers.contains_key(names::CLUSTER))
+        world.hosts[key].ca.as_ref().is_some_and(|copy| copy.consumers.contains_key(names::CLUSTER))
     };
-    require(
-        blueprint.hosts(world, CA).iter().all(has_ca),
-        "a node of the CA cannot take over",
-    )?;
+    require(blueprint.hosts(world, CA).iter().all(has_ca), "a node of the CA cannot take over")?;
     let revoked = |key: &NodeKey| {
         world.hosts[key]
             .files
@@ -81,16 +70,11 @@ fn check(world: &World, user: &User) -> Result<(), String> {
         let certificate = world.hosts[host]
             .certificates
             .get(&format!("/etc/app{}/client.crt", blueprint.certificate));
-        let name = member
-            .options
-            .get("client-transport-security.allowed-hostname");
+        let name = member.options.get("client-transport-security.allowed-hostname");
         let is_accepted = certificate.is_some_and(|found| {
             name.is_none_or(|name| found.fact.dns_names.iter().any(|own| name.contains(own)))
         });
-        require(
-            is_accepted,
-            "the client has no certificate that the members accept",
-        )?;
+        require(is_accepted, "the client has no certificate that the members accept")?;
     }
     Ok(())
 }

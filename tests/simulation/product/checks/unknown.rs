@@ -47,8 +47,7 @@ impl Run {
                 }
                 Some(_) => continue,
             };
-            self.findings
-                .push(Check::Unknown.finding(format!("{address} {detail}")));
+            self.findings.push(Check::Unknown.finding(format!("{address} {detail}")));
         }
         Ok(())
     }

@@ -20,10 +20,9 @@ fn certificates_chain_only_to_the_ca_of_their_cluster() -> Outcome {
     apply.expect_output("Succeeded 4");
 
     let first = &site.hosts()[0];
-    for (cluster, root, other_root) in [
-        ("config", OWN_ROOT, SHARED_ROOT),
-        ("events", SHARED_ROOT, OWN_ROOT),
-    ] {
+    for (cluster, root, other_root) in
+        [("config", OWN_ROOT, SHARED_ROOT), ("events", SHARED_ROOT, OWN_ROOT)]
+    {
         for role in ["peer", "server", "client"] {
             let file = format!("/etc/etcd/ssl/etcd-{cluster}-1-{role}.crt");
             let verify = |roots: &str| {

@@ -18,11 +18,8 @@ const PASSWORD: &str = "password-of-patroni";
 const KEY: &str = "/service/name";
 
 /// Each cluster, its client port, and the helper's command that saves its latest writes.
-const CLUSTERS: [(&str, u16, &str); 3] = [
-    ("k8s", 2379, "delta"),
-    ("events", 2479, "backup"),
-    ("config", 2579, "delta"),
-];
+const CLUSTERS: [(&str, u16, &str); 3] =
+    [("k8s", 2379, "delta"), ("events", 2479, "backup"), ("config", 2579, "delta")];
 
 #[test]
 fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
@@ -62,10 +59,7 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     assert_eq!(tree.json("etcd/ca", &root)?, original);
     for (cluster, port, _) in CLUSTERS {
         let member = member(&new[0], cluster, port);
-        assert_eq!(
-            member.etcdctl(&["get", KEY, "--print-value-only"])?,
-            cluster
-        );
+        assert_eq!(member.etcdctl(&["get", KEY, "--print-value-only"])?, cluster);
         let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     }
@@ -82,7 +76,8 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     site.down()
 }
 
-/// Keeps the state and the backups in the bucket, and the identities and secrets in the home directory.
+/// Keeps the state and the backups in the bucket, and the identities and secrets in the home
+/// directory.
 fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
     let generate = |name: &str| -> Result<(String, String), Box<dyn Error>> {
         let identity = String::from_utf8(Command::new(age.join("age-keygen")).output()?.stdout)?;
@@ -95,10 +90,7 @@ fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
     let (of_ca, _) = generate("ca-identity.txt")?;
     let (of_tests, test_identity) = generate("test-identity.txt")?;
     tree.keep_state_in(bucket);
-    tree.set(
-        "ETCD_BACKUP_RECIPIENTS",
-        &format!("{of_restores},{of_tests}"),
-    );
+    tree.set("ETCD_BACKUP_RECIPIENTS", &format!("{of_restores},{of_tests}"));
     tree.set("ETCD_CA_BACKUP_RECIPIENTS", &of_ca);
     tree.set("ETCD_RESTORE_TEST", "true");
     tree.set("ETCD_BACKUP_BUCKET", bucket.name());
@@ -149,8 +141,8 @@ fn with_hosts(steps: &str, new: &[Host]) -> String {
 /// Runs commands of the README, and confirms each apply and destroy.
 fn follow(tree: &Tree, age: &Path, commands: &str) -> Outcome {
     let script = format!(
-        "exec 2>&1\nexport PATH=\"{}:$PATH\" TF_CLI_ARGS_apply=-auto-approve TF_CLI_ARGS_destroy=-auto-approve\n\
-         set -ex\n{commands}",
+        "exec 2>&1\nexport PATH=\"{}:$PATH\" TF_CLI_ARGS_apply=-auto-approve \
+         TF_CLI_ARGS_destroy=-auto-approve\nset -ex\n{commands}",
         age.display()
     );
     tree.shell("etcd", &script)?.expect_ok();
@@ -158,13 +150,7 @@ fn follow(tree: &Tree, age: &Path, commands: &str) -> Outcome {
 }
 
 fn member<'a>(host: &'a Host, cluster: &'a str, port: u16) -> Member<'a> {
-    Member {
-        host,
-        cluster,
-        key: "1",
-        port,
-        other_port: None,
-    }
+    Member { host, cluster, key: "1", port, other_port: None }
 }
 
 /// Runs the helper.
@@ -177,8 +163,9 @@ fn on_host(host: &Host, arguments: &[&str]) -> Outcome {
 fn as_patroni(host: &Host, key: &str) -> Result<String, Box<dyn Error>> {
     let stem = "/etc/etcd-client/ssl/etcd-config";
     let command = format!(
-        "/opt/bin/etcdctl --endpoints https://{}:2579 --cacert {stem}-ca.crt --cert {stem}-client.crt \
-         --key {stem}-client.key --user patroni:{PASSWORD} get {key} --print-value-only",
+        "/opt/bin/etcdctl --endpoints https://{}:2579 --cacert {stem}-ca.crt --cert \
+         {stem}-client.crt --key {stem}-client.key --user patroni:{PASSWORD} get {key} \
+         --print-value-only",
         host.address()
     );
     Ok(host.root_text(&command.split(' ').collect::<Vec<_>>())?)

@@ -1,4 +1,5 @@
-//! Three nodes and their gateway on one bridge, each with a real FRR and the generated configuration.
+//! Three nodes and their gateway on one bridge, each with a real FRR and the generated
+//! configuration.
 
 use std::{error::Error, fmt::Write as _, fs};
 
@@ -50,15 +51,15 @@ fn links(node: &str, machine: &Json) -> Result<String, Box<dyn Error>> {
          ip netns exec {node} sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.default.forwarding=1 \
            net.ipv6.conf.default.accept_ra=2 net.ipv6.conf.default.accept_dad=0\n"
     );
-    for (link, interface) in ["public", "vnet102", "lo"]
-        .into_iter()
-        .zip(items(&machine["network"]["interfaces"]))
+    for (link, interface) in
+        ["public", "vnet102", "lo"].into_iter().zip(items(&machine["network"]["interfaces"]))
     {
         if link != "lo" {
             let mac = text(&interface["deviceSelector"]["hardwareAddr"]);
             writeln!(
                 script,
-                "ip -n gw link add {link:.1}-{node} master {link} up type veth peer name {link} address {mac} netns {node}"
+                "ip -n gw link add {link:.1}-{node} master {link} up type veth peer name {link} \
+                 address {mac} netns {node}"
             )?;
         }
         writeln!(script, "ip -n {node} link set {link} up")?;
@@ -83,7 +84,8 @@ fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
 
 fn start(host: &Host, name: &str) -> Outcome {
     let start = format!(
-        "systemd-run --quiet --collect --unit frr-{name} --service-type forking /usr/lib/frr/frrinit.sh start {name}"
+        "systemd-run --quiet --collect --unit frr-{name} --service-type forking \
+         /usr/lib/frr/frrinit.sh start {name}"
     );
     shell(host, &start).map(drop)
 }
@@ -94,22 +96,21 @@ fn expect_routes(host: &Host, link: &str, check: &str) {
     let nodes = NODES.join(" ");
     let script = format!(
         "for node in {nodes}; do
-           for outside in 203.0.113.1 2001:db8:bad::1; do ip -n $node route get $outside | grep -q 'dev {link}'; done
+           for outside in 203.0.113.1 2001:db8:bad::1; do ip -n $node route get $outside | grep -q \
+         'dev {link}'; done
            {check}
          done"
     );
     let converged = until("the routes converge", || shell(host, &script).is_ok());
     let show = format!(
-        "for name in gw {nodes}; do vtysh -N $name -c 'show bgp summary' || true; ip -n $name -6 route; ip -n $name route; done"
+        "for name in gw {nodes}; do vtysh -N $name -c 'show bgp summary' || true; ip -n $name -6 \
+         route; ip -n $name route; done"
     );
-    assert!(
-        converged.is_ok(),
-        "{}",
-        shell(host, &show).unwrap_or_default()
-    );
+    assert!(converged.is_ok(), "{}", shell(host, &show).unwrap_or_default());
 }
 
-/// Only the gateway's default route is learned, no other node is a router, and all loopbacks answer.
+/// Only the gateway's default route is learned, no other node is a router, and all loopbacks
+/// answer.
 const CONVERGED: &str = r#"
 [ "$(ip -n $node -6 route show proto bgp | cut -d ' ' -f 1)" = default ]
 [ -z "$(ip -n $node -6 route show proto ra)" ]
@@ -135,20 +136,15 @@ fn three_nodes_and_the_gateway_converge_and_survive_resets() -> Outcome {
     let daemons = context("daemons")? + "watchfrr_options=\"--netns\"\n";
     let vtysh = context("vtysh.conf")?;
     let install = |name: &str, conf: &str| -> Outcome {
-        for (file, content) in [
-            ("daemons", daemons.as_str()),
-            ("vtysh.conf", &vtysh),
-            ("frr.conf", conf),
-        ] {
+        for (file, content) in
+            [("daemons", daemons.as_str()), ("vtysh.conf", &vtysh), ("frr.conf", conf)]
+        {
             build_host::write(host, &format!("/etc/frr/{name}/{file}"), content)?;
         }
         shell(host, "chown -R frr:frr /etc/frr").map(drop)
     };
     let address = text(&gateway["address"]);
-    shell(
-        host,
-        &format!("{GATEWAY_LINKS}ip -n gw address add {address} dev vnet102"),
-    )?;
+    shell(host, &format!("{GATEWAY_LINKS}ip -n gw address add {address} dev vnet102"))?;
     install("gw", &[GATEWAY_BASE, text(&gateway["frr_conf"])].concat())?;
     for node in NODES {
         shell(host, &links(node, &nodes[node][0]["machine"])?)?;

@@ -1,4 +1,5 @@
-//! States that an interrupted apply, an earlier release or an older provider has left, with real Talos nodes.
+//! States that an interrupted apply, an earlier release or an older provider has left, with real
+//! Talos nodes.
 
 use std::{error::Error, fs};
 
@@ -37,11 +38,7 @@ fn an_unrecorded_bootstrap_is_imported_as_the_plan_says() -> Outcome {
     tree.terragrunt(BOOTSTRAP, &forget)?.expect_ok();
     let refused = cluster.apply()?;
     expect_refusal(&refused, "etcd is already bootstrapped");
-    let import = quoted(
-        &refused.text,
-        "terragrunt import",
-        ".this machine_bootstrap",
-    )?;
+    let import = quoted(&refused.text, "terragrunt import", ".this machine_bootstrap")?;
     tree.shell(BOOTSTRAP, &import)?.expect_ok();
     cluster.apply()?.expect_ok();
     assert_eq!(cluster.voters()?, 1);
@@ -49,15 +46,13 @@ fn an_unrecorded_bootstrap_is_imported_as_the_plan_says() -> Outcome {
     Ok(())
 }
 
-/// Newer providers cannot be built here. This one also plans a computed attribute that the state lacks.
+/// Newer providers cannot be built here. This one also plans a computed attribute that the state
+/// lacks.
 #[test]
 fn a_new_computed_attribute_never_resends_the_first_configuration() -> Outcome {
     let cluster = created()?;
     let tree = &cluster.tree;
-    add(
-        tree,
-        "worker_patches = [jsonencode({ machine = { nodeLabels = { later = \"yes\" } } })]",
-    )?;
+    add(tree, "worker_patches = [jsonencode({ machine = { nodeLabels = { later = \"yes\" } } })]")?;
     cluster.apply()?.expect_ok();
     let mut state: Json = serde_json::from_slice(&fs::read(tree.state(BOOTSTRAP))?)?;
     let resources = state["resources"].as_array_mut().ok_or("resources")?;
@@ -73,19 +68,10 @@ fn a_new_computed_attribute_never_resends_the_first_configuration() -> Outcome {
     expect_refusal(&cluster.plan()?, "First revert the pending change");
     tree.edit(FILE, pending, label)?;
     let refused = cluster.plan()?;
-    expect_refusal(
-        &refused,
-        "would send lunawk01 its first configuration again",
-    );
+    expect_refusal(&refused, "would send lunawk01 its first configuration again");
     let flags = quoted(&refused.text, "-replace=", "lunawk01\"]'")?;
-    tree.shell(
-        BOOTSTRAP,
-        &format!("terragrunt apply -auto-approve {flags}"),
-    )?
-    .expect_ok();
-    cluster
-        .talosctl(21, "get nodelabelspecs")?
-        .expect_output("later");
+    tree.shell(BOOTSTRAP, &format!("terragrunt apply -auto-approve {flags}"))?.expect_ok();
+    cluster.talosctl(21, "get nodelabelspecs")?.expect_output("later");
     assert_eq!(tree.terragrunt(BOOTSTRAP, PLAN)?.code, 0);
     Ok(())
 }
@@ -101,8 +87,7 @@ fn addresses_that_the_nodes_never_received_are_refused_and_regenerated() -> Outc
     let refused = cluster.apply()?;
     expect_refusal(&refused, "The nodes have etcd on fd00:102::/64");
     let way_out = quoted(&refused.text, "terragrunt apply -var", "bgp=false")?;
-    tree.shell(CONFIG, &format!("{way_out} -auto-approve"))?
-        .expect_ok();
+    tree.shell(CONFIG, &format!("{way_out} -auto-approve"))?.expect_ok();
     cluster.expect_settled()
 }
 
@@ -117,10 +102,9 @@ fn expect_no_change_after_0_4_0(mode: &str) -> Outcome {
     let versions = "common/versions.hcl";
     fs::copy(tree.live(versions), current.live(versions))?;
     // First only the modules, as with a new `ref`.
-    for (from, to) in [
-        (current.module(""), tree.module("")),
-        (current.live("common"), tree.live("common")),
-    ] {
+    for (from, to) in
+        [(current.module(""), tree.module("")), (current.live("common"), tree.live("common"))]
+    {
         replace(&to, &from)?;
         for unit in [CONFIG, BOOTSTRAP] {
             let plan = tree.terragrunt(unit, PLAN)?;

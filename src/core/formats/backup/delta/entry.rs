@@ -13,8 +13,8 @@ const BASE: &str = ".base";
 const DELTA: &str = ".delta.age";
 const MANIFEST: &str = ".delta.json";
 
-/// The folder of a cluster's deltas. It is beside the folder of its snapshots, so that no listing of
-/// those, by any release, contains them. A cluster's name has no dot.
+/// The folder of a cluster's deltas. It is beside the folder of its snapshots, so that no listing
+/// of those, by any release, contains them. A cluster's name has no dot.
 pub fn folder(prefix: &str, cluster: &Name) -> String {
     format!("{prefix}{cluster}.deltas/")
 }
@@ -39,7 +39,8 @@ fn stamp(at_s: i64) -> String {
 pub struct Timeline {
     /// See [`membership`](super::membership).
     pub membership: String,
-    /// How often the revision has decreased under this membership, as after a rollback of all disks.
+    /// How often the revision has decreased under this membership, as after a rollback of all
+    /// disks.
     pub epoch: u32,
 }
 
@@ -53,7 +54,8 @@ impl fmt::Display for Timeline {
 pub enum Kind {
     /// An empty object. The snapshot taken at `at_s` has a revision between `from` and `to`.
     Base,
-    /// The changes after revision `from`, up to `to`. No later revision existed shortly before `at_s`.
+    /// The changes after revision `from`, up to `to`. No later revision existed shortly before
+    /// `at_s`.
     Delta,
 }
 
@@ -80,15 +82,9 @@ impl Entry {
         };
         let (membership, epoch) = timeline.split_once('.')?;
         let entry = Self {
-            at_s: PrimitiveDateTime::parse(at, INSTANT)
-                .ok()?
-                .assume_utc()
-                .unix_timestamp(),
+            at_s: PrimitiveDateTime::parse(at, INSTANT).ok()?.assume_utc().unix_timestamp(),
             kind,
-            timeline: Timeline {
-                membership: membership.to_owned(),
-                epoch: epoch.parse().ok()?,
-            },
+            timeline: Timeline { membership: membership.to_owned(), epoch: epoch.parse().ok()? },
             from: from.parse().ok()?,
             to: to.parse().ok()?,
         };
@@ -105,13 +101,7 @@ impl Entry {
     }
 
     fn stem(&self) -> String {
-        format!(
-            "{}-{}-{}-{}",
-            stamp(self.at_s),
-            self.timeline,
-            self.from,
-            self.to
-        )
+        format!("{}-{}-{}-{}", stamp(self.at_s), self.timeline, self.from, self.to)
     }
 
     /// The object's name.
@@ -123,7 +113,8 @@ impl Entry {
         format!("{}{suffix}", self.stem())
     }
 
-    /// The manifest of a delta. It exists only if the delta has a key of its own, and is written first.
+    /// The manifest of a delta. It exists only if the delta has a key of its own, and is written
+    /// first.
     pub fn manifest(&self) -> String {
         format!("{}{MANIFEST}", self.stem())
     }

@@ -5,30 +5,15 @@ use std::collections::BTreeSet;
 use super::{Chains, Entry, Kind, Timeline, Window, series};
 use crate::backup::{BackupName, Listed, Owner};
 
-pub(super) const OWNER: Owner<'_> = Owner {
-    cluster_id: "0123456789abcdef",
-    schedule: "k8s",
-};
+pub(super) const OWNER: Owner<'_> = Owner { cluster_id: "0123456789abcdef", schedule: "k8s" };
 
 pub(super) fn delta(membership: &str, at_s: i64, from: i64, to: i64) -> Entry {
-    let timeline = Timeline {
-        membership: membership.to_owned(),
-        epoch: 0,
-    };
-    Entry {
-        at_s,
-        kind: Kind::Delta,
-        timeline,
-        from,
-        to,
-    }
+    let timeline = Timeline { membership: membership.to_owned(), epoch: 0 };
+    Entry { at_s, kind: Kind::Delta, timeline, from, to }
 }
 
 pub(super) fn base(membership: &str, at_s: i64, from: i64, to: i64) -> Entry {
-    Entry {
-        kind: Kind::Base,
-        ..delta(membership, at_s, from, to)
-    }
+    Entry { kind: Kind::Base, ..delta(membership, at_s, from, to) }
 }
 
 pub(super) fn listing(entries: &[Entry]) -> Vec<Listed> {

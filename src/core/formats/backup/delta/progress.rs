@@ -28,8 +28,8 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Whether a gap may trigger a snapshot. After each failure the pause grows: 1, 4, 16 and then 30
-    /// minutes, the default interval between snapshots.
+    /// Whether a gap may trigger a snapshot. After each failure the pause grows: 1, 4, 16 and then
+    /// 30 minutes, the default interval between snapshots.
     pub fn may_take_snapshot(&self, now_ms: i64) -> bool {
         let pause_min = match self.failed_starts {
             0 => 0,

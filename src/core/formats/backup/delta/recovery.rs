@@ -35,9 +35,7 @@ impl Target {
                 "latest" => Self::Latest,
                 number => Self::Revision(number.parse().ok()?),
             };
-            snapshot
-                .ends_with(".db.age")
-                .then_some((snapshot, Some(target)))
+            snapshot.ends_with(".db.age").then_some((snapshot, Some(target)))
         });
         split.unwrap_or((from, None))
     }
@@ -64,19 +62,20 @@ pub struct Recovery {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     #[error(
-        "there are no deltas to replay; they are saved only by a schedule with a point_in_time_recovery block"
+        "there are no deltas to replay; they are saved only by a schedule with a \
+         point_in_time_recovery block"
     )]
     NoWindow,
     #[error("the target is outside every recovery window. The newest windows are: {0}")]
     Outside(String),
     #[error(
-        "the revision exists in several histories of the cluster: set restore.from to a snapshot of the one that \
-         you want, such as {0}"
+        "the revision exists in several histories of the cluster: set restore.from to a snapshot \
+         of the one that you want, such as {0}"
     )]
     Ambiguous(String),
     #[error(
-        "the bucket has backups of {} clusters with this name: set from to the backup that you want. One for each \
-         cluster, newest first: {}", .0.len(), .0.join(", ")
+        "the bucket has backups of {} clusters with this name: set from to the backup that you \
+         want. One for each cluster, newest first: {}", .0.len(), .0.join(", ")
     )]
     SeveralClusters(Vec<String>),
 }
@@ -116,9 +115,8 @@ fn at_revision(windows: &[Window], revision: i64) -> Result<Option<Recovery>, Un
         .iter()
         .filter_map(|window| Some((window, recovery(window, revision, None)?)))
         .collect();
-    let is_one_history = found
-        .windows(2)
-        .all(|pair| pair[0].0.last.timeline == pair[1].0.last.timeline);
+    let is_one_history =
+        found.windows(2).all(|pair| pair[0].0.last.timeline == pair[1].0.last.timeline);
     let mut found = found.into_iter().map(|(_, recovery)| recovery);
     if is_one_history {
         return Ok(found.next());
@@ -130,9 +128,7 @@ fn at_revision(windows: &[Window], revision: i64) -> Result<Option<Recovery>, Un
 fn recovery(window: &Window, revision: i64, point_s: Option<i64>) -> Option<Recovery> {
     let times = |has_it: bool| {
         let deltas = window.deltas.iter();
-        deltas
-            .filter(move |delta| (delta.to >= revision) == has_it)
-            .map(|delta| delta.at_s)
+        deltas.filter(move |delta| (delta.to >= revision) == has_it).map(|delta| delta.at_s)
     };
     let written_by_s = times(true).min()?;
     let base = window.base_for(revision, point_s.unwrap_or(written_by_s))?;
@@ -181,7 +177,8 @@ impl Recovery {
         );
         match (target, self.point_s) {
             (Target::Time(at_s), Some(point_s)) if at_s > point_s => format!(
-                "{text} That is the recovery point of {}, so writes in the last {} s before {} are not restored.",
+                "{text} That is the recovery point of {}, so writes in the last {} s before {} \
+                 are not restored.",
                 time(point_s),
                 at_s - point_s,
                 time(at_s)
@@ -247,12 +244,11 @@ mod tests {
     fn states_the_revision_and_the_precision_of_its_time() {
         let target = Target::time("1970-01-01T01:03:20+01:00").expect("a time");
         assert_eq!(
-            select(&history(), target)
-                .expect("a recovery")
-                .describe(target),
-            "The data is restored to exactly revision 30, which was written between 1970-01-01T00:01:00Z and \
-             1970-01-01T00:02:00Z. Deltas to replay: 1. That is the recovery point of 1970-01-01T00:03:00Z, so \
-             writes in the last 20 s before 1970-01-01T00:03:20Z are not restored."
+            select(&history(), target).expect("a recovery").describe(target),
+            "The data is restored to exactly revision 30, which was written between \
+             1970-01-01T00:01:00Z and 1970-01-01T00:02:00Z. Deltas to replay: 1. That is the \
+             recovery point of 1970-01-01T00:03:00Z, so writes in the last 20 s before \
+             1970-01-01T00:03:20Z are not restored."
         );
         assert_eq!(Target::time("1970-01-01 00:03"), None);
     }
@@ -274,10 +270,7 @@ mod tests {
     fn a_name_leads_back_to_its_recovery() {
         let recovery = select(&history(), Target::Latest).expect("a recovery");
         let (name, snapshot) = (recovery.name(), recovery.snapshot.snapshot());
-        assert_eq!(
-            Target::split(&name),
-            (&*snapshot, Some(Target::Revision(1005)))
-        );
+        assert_eq!(Target::split(&name), (&*snapshot, Some(Target::Revision(1005))));
         assert_eq!(Target::split("a.db.age@latest").1, Some(Target::Latest));
         assert_eq!(Target::split("backups@2"), ("backups@2", None));
     }

@@ -19,8 +19,8 @@ pub struct Expiry {
     pub needed: BTreeSet<BackupName>,
 }
 
-/// Keeps everything that the recovery points of one schedule since `oldest_s` need. The newest window
-/// is kept regardless of age. `files` is a listing of the folder of deltas.
+/// Keeps everything that the recovery points of one schedule since `oldest_s` need. The newest
+/// window is kept regardless of age. `files` is a listing of the folder of deltas.
 pub fn expiry(
     files: &[Listed],
     owner: Owner<'_>,
@@ -55,10 +55,7 @@ pub fn expiry(
         entry.is_some_and(|entry| entry.at_s < oldest_s && !kept.contains(&entry))
     };
     let expired = files.iter().filter(is_expired);
-    Expiry {
-        expired: expired.map(|file| file.path.clone()).collect(),
-        needed,
-    }
+    Expiry { expired: expired.map(|file| file.path.clone()).collect(), needed }
 }
 
 #[cfg(test)]
@@ -75,10 +72,8 @@ mod tests {
     fn history() -> Vec<Entry> {
         let (mut entries, mut revision) = (Vec::new(), 1);
         for minute in 0..36 {
-            let (timeline, at_s) = (
-                ["a", "b", "c"][minute / 12],
-                60 * i64::try_from(minute).expect("small"),
-            );
+            let (timeline, at_s) =
+                (["a", "b", "c"][minute / 12], 60 * i64::try_from(minute).expect("small"));
             let next = revision + [0, 0, 5, 1, 0, 0, 0][minute % 7];
             if minute % 4 == 0 {
                 entries.push(base(timeline, at_s - 1, revision, next));
@@ -101,11 +96,8 @@ mod tests {
             left = needed;
             let after = Chains::read(&files).windows(&left);
             for at_s in (oldest_s..=2100).step_by(20) {
-                let revision = |windows| {
-                    select(windows, Target::Time(at_s))
-                        .ok()
-                        .map(|found| found.revision)
-                };
+                let revision =
+                    |windows| select(windows, Target::Time(at_s)).ok().map(|found| found.revision);
                 assert_eq!(revision(&after), revision(&before), "{oldest_s} {at_s}");
             }
         }
@@ -114,20 +106,12 @@ mod tests {
 
     #[test]
     fn keeps_the_newest_window_and_the_files_of_other_schedules() {
-        let entries = [
-            base("a", 0, 1, 1),
-            delta("a", 60, 1, 5),
-            delta("b", 30, 7, 9),
-        ];
+        let entries = [base("a", 0, 1, 1), delta("a", 60, 1, 5), delta("b", 30, 7, 9)];
         let mut files = listing(&entries);
         let orphan = files[2].path.clone();
         let manifest = orphan.replace(".age", ".json");
         for path in [orphan.replace("-k8s/", "-k8s-2/"), manifest.clone()] {
-            files.push(Listed {
-                path,
-                size: 0,
-                written_s: 0,
-            });
+            files.push(Listed { path, size: 0, written_s: 0 });
         }
         let found = expiry(&files, OWNER, &snapshots(&entries), 1_000_000);
         assert_eq!(found.expired, [orphan, manifest]);

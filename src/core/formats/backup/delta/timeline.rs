@@ -3,8 +3,8 @@
 use super::entry::{Entry, Kind, Timeline};
 use crate::digest::sha256;
 
-/// Identifies etcd's cluster ID and voters. A restore changes the former. A forced new cluster keeps
-/// it and can reuse revision numbers, but changes the latter.
+/// Identifies etcd's cluster ID and voters. A restore changes the former. A forced new cluster
+/// keeps it and can reuse revision numbers, but changes the latter.
 pub fn membership(cluster_id: u64, voters: impl Iterator<Item = u64>) -> String {
     let mut voters: Vec<u64> = voters.collect();
     voters.sort_unstable();
@@ -13,20 +13,19 @@ pub fn membership(cluster_id: u64, voters: impl Iterator<Item = u64>) -> String 
 }
 
 impl Timeline {
-    /// The timeline of a cluster at `revision`, which must have been read after `entries` were listed.
+    /// The timeline of a cluster at `revision`, which must have been read after `entries` were
+    /// listed.
     pub fn current(entries: &[Entry], membership: String, revision: i64) -> Self {
-        let own = entries
-            .iter()
-            .filter(|entry| entry.timeline.membership == membership);
+        let own = entries.iter().filter(|entry| entry.timeline.membership == membership);
         let newest = own.map(|entry| (entry.timeline.epoch, entry.to)).max();
-        let epoch = newest.map_or(0, |(epoch, saved)| {
-            epoch.saturating_add(u32::from(saved > revision))
-        });
+        let epoch =
+            newest.map_or(0, |(epoch, saved)| epoch.saturating_add(u32::from(saved > revision)));
         Self { membership, epoch }
     }
 }
 
-/// The marker of the newest snapshot on a timeline, if no delta is missing between it and the newest delta.
+/// The marker of the newest snapshot on a timeline, if no delta is missing between it and the
+/// newest delta.
 pub fn intact_base<'a>(entries: &'a [Entry], timeline: &Timeline) -> Option<&'a Entry> {
     let own = entries.iter().filter(|entry| entry.timeline == *timeline);
     let (bases, mut deltas): (Vec<&Entry>, Vec<&Entry>) =
@@ -48,10 +47,7 @@ pub fn starts(entries: &[Entry], timeline: &Timeline) -> Vec<i64> {
     };
     let saved = own(Kind::Delta).map(|delta| delta.to).max();
     let base = own(Kind::Base).map(|base| base.from).max();
-    saved
-        .into_iter()
-        .chain(base.filter(|_| base > saved))
-        .collect()
+    saved.into_iter().chain(base.filter(|_| base > saved)).collect()
 }
 
 #[cfg(test)]
@@ -76,10 +72,7 @@ mod tests {
         assert_eq!(starts(&entries, &at(&entries, 50)), [50]);
         let timeline = at(&entries, 49);
         assert_eq!(starts(&entries, &timeline), [0; 0]);
-        entries.push(Entry {
-            timeline,
-            ..base("a", 120, 49, 49)
-        });
+        entries.push(Entry { timeline, ..base("a", 120, 49, 49) });
         assert_eq!(starts(&entries, &at(&entries, 70)), [49]);
     }
 
@@ -96,28 +89,18 @@ mod tests {
 
     #[test]
     fn a_chain_is_intact_only_with_its_marker_and_every_delta_after_it() {
-        let timeline = Timeline {
-            membership: "a".to_owned(),
-            epoch: 0,
-        };
-        let all = [
-            (Kind::Delta, 1, 4),
-            (Kind::Base, 5, 6),
-            (Kind::Delta, 4, 7),
-            (Kind::Delta, 7, 9),
-        ]
-        .map(|(kind, from, to)| Entry {
-            at_s: to,
-            kind,
-            timeline: timeline.clone(),
-            from,
-            to,
-        });
+        let timeline = Timeline { membership: "a".to_owned(), epoch: 0 };
+        let all =
+            [(Kind::Delta, 1, 4), (Kind::Base, 5, 6), (Kind::Delta, 4, 7), (Kind::Delta, 7, 9)]
+                .map(|(kind, from, to)| Entry {
+                    at_s: to,
+                    kind,
+                    timeline: timeline.clone(),
+                    from,
+                    to,
+                });
         let survives_loss_of =
             |index| intact_base(&[&all[..index], &all[index + 1..]].concat(), &timeline).is_some();
-        assert_eq!(
-            [0, 1, 2, 3].map(survives_loss_of),
-            [true, false, false, true]
-        );
+        assert_eq!([0, 1, 2, 3].map(survives_loss_of), [true, false, false, true]);
     }
 }

@@ -40,10 +40,7 @@ impl Chains {
         let parse = |path: &str| {
             let (series, name) = path.split_once('/')?;
             let (cluster_id, schedule) = series.split_once('-')?;
-            Some((
-                (cluster_id.to_owned(), schedule.to_owned()),
-                Entry::parse(name)?,
-            ))
+            Some(((cluster_id.to_owned(), schedule.to_owned()), Entry::parse(name)?))
         };
         for (owner, entry) in files.iter().filter_map(|file| parse(&file.path)) {
             saved.series.entry(owner).or_default().push(entry);
@@ -70,10 +67,7 @@ impl Chains {
     pub fn windows(&self, snapshots: &BTreeSet<BackupName>) -> Vec<Window> {
         let mut windows = Vec::new();
         for ((cluster_id, schedule), entries) in &self.series {
-            let owner = Owner {
-                cluster_id,
-                schedule,
-            };
+            let owner = Owner { cluster_id, schedule };
             let (bases, deltas): (Vec<&Entry>, Vec<&Entry>) =
                 entries.iter().partition(|entry| entry.kind == Kind::Base);
             let exists = |base: &&Entry| snapshots.contains(&snapshot(owner, base));
@@ -105,10 +99,7 @@ fn chains(mut deltas: Vec<&Entry>) -> Vec<Vec<Entry>> {
         if reached.is_none() && !chain.is_empty() {
             chains.push(std::mem::take(&mut chain));
         }
-        end = Some((
-            &delta.timeline,
-            reached.map_or(delta.to, |(_, to)| to.max(delta.to)),
-        ));
+        end = Some((&delta.timeline, reached.map_or(delta.to, |(_, to)| to.max(delta.to))));
         chain.push(delta.clone());
     }
     chains.push(chain);
@@ -138,10 +129,7 @@ impl Window {
     }
 
     pub(super) fn owner(&self) -> Owner<'_> {
-        Owner {
-            cluster_id: &self.cluster_id,
-            schedule: &self.schedule,
-        }
+        Owner { cluster_id: &self.cluster_id, schedule: &self.schedule }
     }
 
     pub(super) fn snapshot(&self, base: &Entry) -> BackupName {
@@ -150,16 +138,16 @@ impl Window {
 
     /// The deltas whose last revision can be restored.
     pub(super) fn points(&self) -> impl Iterator<Item = &Entry> {
-        self.deltas
-            .iter()
-            .filter(|delta| delta.to >= self.first_revision)
+        self.deltas.iter().filter(|delta| delta.to >= self.first_revision)
     }
 
-    /// The snapshot that a restore to `revision` starts from, and that retention must therefore keep: the
-    /// newest one up to `at_s` that is not past the revision, or else the first such one after `at_s`.
+    /// The snapshot that a restore to `revision` starts from, and that retention must therefore
+    /// keep: the newest one up to `at_s` that is not past the revision, or else the first such one
+    /// after `at_s`.
     pub(super) fn base_for(&self, revision: i64, at_s: i64) -> Option<&Entry> {
         let usable = || self.bases.iter().filter(|base| base.to <= revision);
-        // A later snapshot of an idle cluster would do too, but must not change a plan that is being applied.
+        // A later snapshot of an idle cluster would do too, but must not change a plan that is
+        // being applied.
         let earlier = usable().rfind(|base| base.at_s <= at_s);
         earlier.or_else(|| usable().next())
     }
@@ -180,9 +168,7 @@ mod tests {
 
     fn spans(entries: &[Entry]) -> Vec<(i64, i64)> {
         let windows = windows(entries).into_iter();
-        windows
-            .map(|window| (window.first_revision, window.last.to))
-            .collect()
+        windows.map(|window| (window.first_revision, window.last.to)).collect()
     }
 
     #[test]
@@ -199,11 +185,8 @@ mod tests {
 
     #[test]
     fn a_gap_ends_a_window_until_the_next_snapshot() {
-        let mut entries = vec![
-            base("a", 0, 10, 10),
-            delta("a", 60, 10, 20),
-            delta("a", 180, 21, 40),
-        ];
+        let mut entries =
+            vec![base("a", 0, 10, 10), delta("a", 60, 10, 20), delta("a", 180, 21, 40)];
         assert_eq!(spans(&entries), [(10, 20)]);
         entries.push(base("a", 170, 30, 33));
         assert_eq!(spans(&entries), [(10, 20), (33, 40)]);
@@ -211,11 +194,7 @@ mod tests {
 
     #[test]
     fn matching_revisions_do_not_join_two_timelines() {
-        let entries = [
-            base("a", 0, 10, 10),
-            delta("a", 60, 10, 20),
-            delta("b", 120, 20, 30),
-        ];
+        let entries = [base("a", 0, 10, 10), delta("a", 60, 10, 20), delta("b", 120, 20, 30)];
         assert_eq!(spans(&entries), [(10, 20)]);
     }
 }

@@ -1,10 +1,7 @@
 use super::*;
 
 fn config(host: &str) -> NodeConfig {
-    NodeConfig {
-        host: host.to_owned(),
-        ..NodeConfig::default()
-    }
+    NodeConfig { host: host.to_owned(), ..NodeConfig::default() }
 }
 
 /// The attribute paths and summaries of the problems of two nodes, after modifying the first.
@@ -13,10 +10,7 @@ fn check(change: impl Fn(&mut NodeConfig)) -> Vec<String> {
     change(&mut first);
     let nodes = [("1", first), ("2", config("10.0.1.12"))];
     let mut problems = Problems::default();
-    resolve(
-        &nodes.map(|(key, node)| (key.to_owned(), node)).into(),
-        &mut problems,
-    );
+    resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut problems);
     problems
         .0
         .iter()
@@ -32,21 +26,13 @@ fn addresses_follow_from_the_host() {
     let mut advertised = config("FD00:0::2");
     advertised.advertise = Some("etcd2.example".to_owned());
     let nodes = [("1", named), ("2", advertised)];
-    let nodes = resolve(
-        &nodes.map(|(key, node)| (key.to_owned(), node)).into(),
-        &mut problems,
-    );
+    let nodes = resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut problems);
     assert_eq!(problems.0, []);
-    let reported: Vec<_> = nodes
-        .values()
-        .map(|node| (node.address.to_string(), node.advertise.as_str()))
-        .collect();
+    let reported: Vec<_> =
+        nodes.values().map(|node| (node.address.to_string(), node.advertise.as_str())).collect();
     assert_eq!(
         reported,
-        [
-            ("10.0.1.11".to_owned(), "10.0.1.11"),
-            ("fd00::2".to_owned(), "etcd2.example")
-        ]
+        [("10.0.1.11".to_owned(), "10.0.1.11"), ("fd00::2".to_owned(), "etcd2.example")]
     );
 }
 
@@ -82,15 +68,9 @@ fn a_host_name_requires_an_address() {
 fn rejects_addresses_that_peers_cannot_reach() {
     for address in ["127.0.0.1", "0.0.0.0", "169.254.0.1", "224.0.0.1"] {
         let unreachable = check(|node| node.address = Some(address.to_owned()));
-        assert_eq!(
-            unreachable,
-            ["nodes.1.address: Members cannot reach this address"]
-        );
+        assert_eq!(unreachable, ["nodes.1.address: Members cannot reach this address"]);
         let reported = check(|node| node.advertise = Some(address.to_owned()));
-        assert_eq!(
-            reported,
-            ["nodes.1.advertise: Members cannot reach this address"]
-        );
+        assert_eq!(reported, ["nodes.1.advertise: Members cannot reach this address"]);
     }
 }
 
@@ -117,10 +97,7 @@ fn names_must_fit_urls_lists_and_certificates() {
     let sans = check(|node| {
         node.server_sans = vec!["*.etcd.example".to_owned(), "https://x".to_owned()];
     });
-    assert_eq!(
-        sans,
-        ["nodes.1.server_sans: Invalid name for a certificate"]
-    );
+    assert_eq!(sans, ["nodes.1.server_sans: Invalid name for a certificate"]);
     for port in [0, 65_536] {
         let port = check(|node| node.port = Some(port));
         assert_eq!(port, ["nodes.1.port: Invalid port"]);

@@ -13,10 +13,7 @@ impl Settings {
     pub fn export(&self, node: &NodeConfig) -> Result<Connection, Problem> {
         let target = self.target(node)?;
         // Resources name hosts by address, so the options of an alias have to be spelled out.
-        let by_address = NodeConfig {
-            host: target.host.clone(),
-            ..node.clone()
-        };
+        let by_address = NodeConfig { host: target.host.clone(), ..node.clone() };
         Ok(match &self.config {
             Some(config) if self.target(&by_address).as_ref() == Ok(&target) => Connection {
                 login: LoginConfig {
@@ -47,12 +44,7 @@ fn explicit_settings(target: &Target) -> Connection {
         host_key: Attr::Null,
     });
     Connection {
-        login: login(
-            &profile.identities,
-            &profile.known_hosts,
-            target.user(),
-            target.port,
-        ),
+        login: login(&profile.identities, &profile.known_hosts, target.user(), target.port),
         proxy_command: profile.proxy_command.clone().into(),
         jump_host: hops.collect(),
         ..Connection::default()
@@ -66,10 +58,7 @@ fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> LoginConf
         && (identities.len() == 1 || !defaults.contains(path))
     {
         block.private_key_file = portable(path);
-        if identities
-            .iter()
-            .any(|identity| matches!(identity, Identity::Agent { .. }))
-        {
+        if identities.iter().any(|identity| matches!(identity, Identity::Agent { .. })) {
             block.agent = true.into();
         }
     }

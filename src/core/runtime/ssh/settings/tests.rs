@@ -3,41 +3,27 @@
 use super::*;
 
 fn node(host: &str) -> NodeConfig {
-    NodeConfig {
-        host: host.to_owned(),
-        ..NodeConfig::default()
-    }
+    NodeConfig { host: host.to_owned(), ..NodeConfig::default() }
 }
 
 fn read(block: &Connection) -> (Settings, Vec<String>) {
     let mut diagnostics = Problems::new();
     let settings = Settings::read(block, &SshConfig::SSH.into(), &mut diagnostics);
-    (
-        settings,
-        diagnostics
-            .iter()
-            .map(|found| found.summary.clone())
-            .collect(),
-    )
+    (settings, diagnostics.iter().map(|found| found.summary.clone()).collect())
 }
 
 fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<Target, Problem> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), config).expect("a writable file");
-    let block = Connection {
-        config_file: file.path().display().to_string().into(),
-        ..block.clone()
-    };
+    let block =
+        Connection { config_file: file.path().display().to_string().into(), ..block.clone() };
     read(&block).0.target(node)
 }
 
 fn chain(target: &Target) -> Vec<String> {
-    let hops = std::iter::successors(target.profile.bastion.as_ref(), |hop| {
-        hop.bastion.as_deref()
-    });
-    let mut hops: Vec<_> = hops
-        .map(|hop| format!("{}@{}:{}", hop.user, hop.host, hop.port))
-        .collect();
+    let hops = std::iter::successors(target.profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
+    let mut hops: Vec<_> =
+        hops.map(|hop| format!("{}@{}:{}", hop.user, hop.host, hop.port)).collect();
     hops.reverse();
     hops
 }
@@ -55,10 +41,7 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
         b"Host db\n HostName %h.example\n User ops\n Port 2200\n IdentityFile /keys/%r@%h\n \
                    UserKnownHostsFile \"/my hosts\" /more\n HostKeyAlias shop\n";
     let found = target(config, &Connection::default(), &node("db")).expect("a target");
-    assert_eq!(
-        (&*found.host, found.user(), found.port),
-        ("db.example", "ops", 2200)
-    );
+    assert_eq!((&*found.host, found.user(), found.port), ("db.example", "ops", 2200));
     assert_eq!(first_key(&found), "/keys/ops@db.example");
     let files = ["/my hosts", "/more"].map(|file| KnownHosts::File(file.into()));
     assert_eq!(found.profile.known_hosts, files);
@@ -68,16 +51,9 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
     block.login.user = "block".into();
     block.login.private_key_file = "/keys/block".into();
     let found = target(config, &block, &node("db")).expect("a target");
-    assert_eq!(
-        (found.user(), &*first_key(&found)),
-        ("block", "/keys/block")
-    );
+    assert_eq!((found.user(), &*first_key(&found)), ("block", "/keys/block"));
 
-    let own = NodeConfig {
-        user: Some("node".to_owned()),
-        port: Some(22),
-        ..node("db")
-    };
+    let own = NodeConfig { user: Some("node".to_owned()), port: Some(22), ..node("db") };
     let found = target(config, &block, &own).expect("a target");
     assert_eq!((found.user(), found.port), ("node", 22));
 
@@ -91,19 +67,10 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
         b"Host db\n ProxyJump middle,b@[fd00::1]:2222\nHost middle\n User m\n ProxyJump outer\n\
                    Host outer\n User o\n HostName 192.0.2.1\n ProxyCommand tunnel %n %h %p 1%%\n";
     let found = target(config, &Connection::default(), &node("db")).expect("a target");
-    assert_eq!(
-        chain(&found),
-        ["o@192.0.2.1:22", "m@middle:22", "b@fd00::1:2222"]
-    );
-    assert_eq!(
-        found.profile.proxy_command.as_deref(),
-        Some("tunnel outer %h %p 1%%")
-    );
+    assert_eq!(chain(&found), ["o@192.0.2.1:22", "m@middle:22", "b@fd00::1:2222"]);
+    assert_eq!(found.profile.proxy_command.as_deref(), Some("tunnel outer %h %p 1%%"));
 
-    let block = Connection {
-        proxy_command: "own %h".into(),
-        ..Connection::default()
-    };
+    let block = Connection { proxy_command: "own %h".into(), ..Connection::default() };
     let found = target(config, &block, &node("db")).expect("a target");
     assert!(chain(&found).is_empty());
     assert_eq!(found.profile.proxy_command.as_deref(), Some("own %h"));
@@ -112,15 +79,10 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
 #[test]
 fn reports_a_bad_openssh_config() {
     let error = |config: &[u8], host| {
-        target(config, &Connection::default(), &node(host))
-            .expect_err("an error")
-            .cause
+        target(config, &Connection::default(), &node(host)).expect_err("an error").cause
     };
     let unknown = error(b"Host db\n Prot 22\n", "db");
-    assert!(
-        unknown.contains("line 2") && unknown.contains("prot"),
-        "{unknown}"
-    );
+    assert!(unknown.contains("line 2") && unknown.contains("prot"), "{unknown}");
     assert!(error(b"Host a\n ProxyJump b\nHost b\n ProxyJump a\n", "a").contains("loop"));
     assert!(error(b"", "a;b").contains("not a host name"));
     assert!(error(b"", "-v").contains("not a host name"));
@@ -148,21 +110,13 @@ fn identities_only_restricts_the_agent_to_selected_keys() {
         found.profile.identities.last().cloned()
     };
     let socket = PathBuf::from("/agent");
-    assert_eq!(
-        agent("db"),
-        Some(Identity::AgentSelection {
-            socket: socket.clone()
-        })
-    );
+    assert_eq!(agent("db"), Some(Identity::AgentSelection { socket: socket.clone() }));
     assert_eq!(agent("web"), Some(Identity::Agent { socket }));
 }
 
 #[test]
 fn jump_host_blocks_form_a_chain_and_conflict_with_bastion() {
-    let hop = |host: &str| JumpHostConfig {
-        host: host.into(),
-        ..JumpHostConfig::default()
-    };
+    let hop = |host: &str| JumpHostConfig { host: host.into(), ..JumpHostConfig::default() };
     let mut block = Connection {
         jump_host: ["a", "b"].into_iter().map(hop).collect(),
         ..Connection::default()
@@ -171,10 +125,7 @@ fn jump_host_blocks_form_a_chain_and_conflict_with_bastion() {
     assert_eq!(chain(&found), ["root@a:22", "root@b:22"]);
     block.bastion = hop("c").into();
     block.proxy_command = "tunnel %x".into();
-    assert_eq!(
-        read(&block).1,
-        ["Invalid proxy command", "Conflicting jump hosts"]
-    );
+    assert_eq!(read(&block).1, ["Invalid proxy command", "Conflicting jump hosts"]);
 }
 
 #[test]
@@ -186,14 +137,8 @@ fn environment_fills_only_what_the_block_omits() {
         name => Some(name.to_owned()),
     });
     assert_eq!(filled.login.user.as_deref(), Some("ETCD_SSH_USER"));
-    assert_eq!(
-        filled.login.known_hosts.as_deref(),
-        Some("ETCD_SSH_KNOWN_HOSTS")
-    );
-    assert_eq!(
-        filled.login.private_key_file.as_deref(),
-        Some("/keys/block")
-    );
+    assert_eq!(filled.login.known_hosts.as_deref(), Some("ETCD_SSH_KNOWN_HOSTS"));
+    assert_eq!(filled.login.private_key_file.as_deref(), Some("/keys/block"));
     assert!(filled.login.private_key.is_null() && filled.config_file.is_null());
 }
 
@@ -205,10 +150,8 @@ fn exported_settings_reach_the_address_as_the_alias_was_reached() {
     for (patterns, config_file) in [("shop 192.0.2.1", &path), ("shop", &Attr::Null)] {
         let text = format!("Host {patterns}\n HostName 192.0.2.1\n{options}");
         std::fs::write(file.path(), text).expect("a writable file");
-        let (settings, _) = read(&Connection {
-            config_file: path.clone(),
-            ..Connection::default()
-        });
+        let (settings, _) =
+            read(&Connection { config_file: path.clone(), ..Connection::default() });
         let block = settings.export(&node("shop")).expect("a block");
         assert_eq!(&block.config_file, config_file);
         let found = read(&block).0.target(&node("192.0.2.1")).expect("a target");

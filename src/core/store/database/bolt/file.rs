@@ -28,21 +28,15 @@ type Meta = [u8; 64];
 
 /// FNV-1a.
 fn checksum(meta: &Meta) -> u64 {
-    meta[..CHECKSUM_AT]
-        .iter()
-        .fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
-            (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-        })
+    meta[..CHECKSUM_AT].iter().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }
 
 fn read_meta(file: &File, page_at: usize) -> io::Result<Meta> {
     let mut meta = [0; 64];
     file.read_exact_at(&mut meta, (page_at + HEADER_BYTES) as u64)?;
-    let found = [
-        number(&meta, 0, 4)?,
-        number(&meta, 4, 4)?,
-        number(&meta, CHECKSUM_AT, 8)?,
-    ];
+    let found = [number(&meta, 0, 4)?, number(&meta, 4, 4)?, number(&meta, CHECKSUM_AT, 8)?];
     if found != [MAGIC, VERSION, checksum(&meta)] {
         return Err(corrupt("it is not in bbolt's format 2"));
     }
@@ -68,12 +62,7 @@ impl Pages {
         if page_bytes < 512 || count > file.metadata()?.len() / page_bytes as u64 {
             return Err(corrupt("it is shorter than its pages"));
         }
-        Ok(Self {
-            file,
-            meta,
-            page_bytes,
-            count,
-        })
+        Ok(Self { file, meta, page_bytes, count })
     }
 
     /// A file with only the meta pages of this one.
@@ -81,11 +70,7 @@ impl Pages {
         let mut metas = vec![0; 2 * self.page_bytes];
         self.file.read_exact_at(&mut metas, 0)?;
         file.write_all_at(&metas, 0)?;
-        Ok(Self {
-            file,
-            count: 2,
-            ..*self
-        })
+        Ok(Self { file, count: 2, ..*self })
     }
 
     /// The page ID of the tree that lists the buckets.
@@ -126,20 +111,18 @@ impl Pages {
         Ok(id)
     }
 
-    /// Switches to a new root and appends the checksum. Returns the size without it, and the checksum in hex.
+    /// Switches to a new root and appends the checksum. Returns the size without it, and the
+    /// checksum in hex.
     pub(super) fn commit(mut self, root: u64) -> io::Result<(u64, String)> {
-        for (at, value) in [
-            (ROOT_AT, root),
-            (FREE_LIST_AT, NO_FREE_LIST),
-            (PAGE_COUNT_AT, self.count),
-        ] {
+        for (at, value) in
+            [(ROOT_AT, root), (FREE_LIST_AT, NO_FREE_LIST), (PAGE_COUNT_AT, self.count)]
+        {
             self.meta[at..at + 8].copy_from_slice(&value.to_le_bytes());
         }
         let sum = checksum(&self.meta);
         self.meta[CHECKSUM_AT..].copy_from_slice(&sum.to_le_bytes());
         for id in [0, 1] {
-            self.file
-                .write_all_at(&self.meta, self.offset(id) + HEADER_BYTES as u64)?;
+            self.file.write_all_at(&self.meta, self.offset(id) + HEADER_BYTES as u64)?;
         }
         let size = self.offset(self.count);
         self.file.set_len(size)?;

@@ -1,4 +1,5 @@
-//! The layout of branch and leaf pages (`internal/common/page.go` in bbolt), in little-endian order.
+//! The layout of branch and leaf pages (`internal/common/page.go` in bbolt), in little-endian
+//! order.
 
 use std::io;
 
@@ -74,15 +75,9 @@ impl Node {
             };
             let (key, value) =
                 slice(page, at + offset, key_bytes + value_bytes)?.split_at(key_bytes);
-            Ok(Element {
-                key: key.to_vec(),
-                value: value.to_vec(),
-                tag,
-            })
+            Ok(Element { key: key.to_vec(), value: value.to_vec(), tag })
         };
-        let elements = (0..length(page, 10, 2)?)
-            .map(element)
-            .collect::<io::Result<_>>()?;
+        let elements = (0..length(page, 10, 2)?).map(element).collect::<io::Result<_>>()?;
         Ok(Self { is_leaf, elements })
     }
 

@@ -37,10 +37,7 @@ fn node(random: &mut Generator) -> Node {
 
 /// A database with etcd's buckets, all empty and inline.
 fn empty_database() -> Vec<u8> {
-    let leaf = |elements| Node {
-        is_leaf: true,
-        elements,
-    };
+    let leaf = |elements| Node { is_leaf: true, elements };
     let inline = leaf(Vec::new()).encode(0, 16).expect("a page");
     let buckets = ["key", "lease", "meta"].map(|name| Element {
         key: name.into(),

@@ -7,7 +7,8 @@ use super::{
     page::{Element, Node, corrupt, number},
 };
 
-/// A bucket's value starts with its root page ID and its sequence. If the ID is 0, its only page follows.
+/// A bucket's value starts with its root page ID and its sequence. If the ID is 0, its only page
+/// follows.
 const BUCKET_HEADER_BYTES: usize = 16;
 
 /// Stops at a cycle. No real tree is nearly as deep.
@@ -37,17 +38,11 @@ impl Database {
 
     /// A database in `file` with the same buckets. [`Self::commit`] must replace all of them.
     pub(crate) fn empty_copy(&self, file: File) -> io::Result<Self> {
-        Ok(Self {
-            pages: self.pages.empty_copy(file)?,
-            buckets: self.buckets.clone(),
-        })
+        Ok(Self { pages: self.pages.empty_copy(file)?, buckets: self.buckets.clone() })
     }
 
     pub(crate) fn names(&self) -> Vec<Vec<u8>> {
-        self.buckets
-            .iter()
-            .map(|bucket| bucket.key.clone())
-            .collect()
+        self.buckets.iter().map(|bucket| bucket.key.clone()).collect()
     }
 
     /// Visits the keys and values of a bucket in ascending order. Holds one page per level.
@@ -56,9 +51,7 @@ impl Database {
         bucket: &[u8],
         visit: &mut dyn FnMut(Vec<u8>, Vec<u8>) -> io::Result<()>,
     ) -> io::Result<()> {
-        walk(&self.pages, self.root(bucket)?, 0, &mut |element| {
-            visit(element.key, element.value)
-        })
+        walk(&self.pages, self.root(bucket)?, 0, &mut |element| visit(element.key, element.value))
     }
 
     fn position(&self, bucket: &[u8]) -> io::Result<usize> {
@@ -170,12 +163,7 @@ pub(crate) struct Appender {
 
 impl Appender {
     pub(crate) fn empty() -> Self {
-        Self {
-            levels: vec![Node {
-                is_leaf: true,
-                elements: Vec::new(),
-            }],
-        }
+        Self { levels: vec![Node { is_leaf: true, elements: Vec::new() }] }
     }
 
     /// A whole bucket.
@@ -211,10 +199,7 @@ impl Appender {
 
     fn add(&mut self, pages: &mut Pages, level: usize, element: Element) -> io::Result<()> {
         if level == self.levels.len() {
-            self.levels.push(Node {
-                is_leaf: false,
-                elements: Vec::new(),
-            });
+            self.levels.push(Node { is_leaf: false, elements: Vec::new() });
         }
         let node = &mut self.levels[level];
         node.elements.push(element);
@@ -232,15 +217,8 @@ impl Appender {
 
     /// Writes a node of `level`, and adds it to its parent.
     fn write(&mut self, pages: &mut Pages, level: usize, node: &Node) -> io::Result<()> {
-        let first = node
-            .elements
-            .first()
-            .ok_or_else(|| corrupt("a page is empty"))?;
-        let child = Element {
-            key: first.key.clone(),
-            value: Vec::new(),
-            tag: pages.append(node)?,
-        };
+        let first = node.elements.first().ok_or_else(|| corrupt("a page is empty"))?;
+        let child = Element { key: first.key.clone(), value: Vec::new(), tag: pages.append(node)? };
         self.add(pages, level + 1, child)
     }
 

@@ -8,7 +8,8 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Whether clients may have written to the cluster, which must then be stored in the state even if its creation fails.
+/// Whether clients may have written to the cluster, which must then be stored in the state even if
+/// its creation fails.
 pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
     // Adopted members are healthy before the first step.
     let serves =
@@ -16,8 +17,8 @@ pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> b
     serves || observed.bootstrapped() || notes.is_bootstrapped()
 }
 
-/// Whether the cluster may be removed without a destroy: all hosts confirm that its creation is unfinished and has never
-/// reached quorum.
+/// Whether the cluster may be removed without a destroy: all hosts confirm that its creation is
+/// unfinished and has never reached quorum.
 pub fn is_abandoned(desired: &Desired, observed: &Observed) -> bool {
     let is_observed = observed.hosts.values().all(|fact| fact.known().is_some());
     let journal = unfinished(&observed.hosts).filter(|journal| !journal.is_finished);

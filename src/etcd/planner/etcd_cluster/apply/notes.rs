@@ -54,7 +54,8 @@ impl Notes {
     /// The manifest to write next on the host of a node.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
-        // A host that is restored or rejoins may become the only one left, so it must know that the cluster exists.
+        // A host that is restored or rejoins may become the only one left, so it must know that the
+        // cluster exists.
         if matches!(note, Note::Started | Note::Restored(_)) {
             noted.bootstrapped |= self.is_bootstrapped();
         }
@@ -83,10 +84,11 @@ impl Notes {
 
     /// The restore that a member's data comes from when it starts. `own` is the mark on its host.
     fn restored_at_start(&self, desired: &Desired, own: Option<Restored>) -> Option<Restored> {
-        // No member starts during a restore from a backup, so an unfinished mark is from a superseded restore.
+        // No member starts during a restore from a backup, so an unfinished mark is from a
+        // superseded restore.
         let own = own.filter(|mark| mark.is_done || mark.is_forced_cluster());
-        // A joining member gets the restored data from the others. It needs their mark, or the restore would be
-        // repeated once they have all been replaced.
+        // A joining member gets the restored data from the others. It needs their mark, or the
+        // restore would be repeated once they have all been replaced.
         let marks = self.0.values().filter_map(|other| other.restored.as_ref());
         let mut done = marks.filter(|mark| mark.is_done);
         let is_configured = |mark: &&Restored| {
@@ -113,10 +115,6 @@ impl Notes {
 
     /// The `initial-cluster-state` to render files with.
     pub fn phase(&self) -> InitialState {
-        if self.is_bootstrapped() {
-            InitialState::Existing
-        } else {
-            InitialState::New
-        }
+        if self.is_bootstrapped() { InitialState::Existing } else { InitialState::New }
     }
 }

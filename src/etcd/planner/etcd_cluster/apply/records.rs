@@ -8,23 +8,18 @@ use crate::{
 
 /// The manifests to write after a successful update, for the reachable hosts on which they differ.
 ///
-/// Steps write manifests only on the hosts that they change. A member that has joined is no longer the work of an
-/// unfinished apply, which a state without its node could roll back. Plans depend on the other fields.
+/// Steps write manifests only on the hosts that they change. A member that has joined is no longer
+/// the work of an unfinished apply, which a state without its node could roll back. Plans depend on
+/// the other fields.
 pub fn updated_records(
     before: &Desired,
     desired: &Desired,
     observed: &Observed,
 ) -> Vec<(NodeKey, Manifest)> {
-    let has_joined = |url: &String| {
-        desired
-            .nodes
-            .values()
-            .any(|node| desired.peer_url(node) == *url)
-    };
+    let has_joined =
+        |url: &String| desired.nodes.values().any(|node| desired.peer_url(node) == *url);
     let updated = |key: &NodeKey| {
-        let written = observed
-            .manifest(key)
-            .filter(|manifest| manifest.id == desired.id)?;
+        let written = observed.manifest(key).filter(|manifest| manifest.id == desired.id)?;
         let mut manifest = written.clone();
         manifest.added.retain(|url, _| !has_joined(url));
         if before.record != desired.record {
@@ -51,14 +46,9 @@ mod tests {
         let written = observed(&after).hosts[&key("1")].clone();
         facts.hosts.insert(key("1"), written);
         lose(&mut facts, "3");
-        let expected = Manifest {
-            record: "new".to_owned(),
-            ..facts.manifest(&key("2")).expect("a manifest")
-        };
-        assert_eq!(
-            updated_records(&before, &after, &facts),
-            [(key("2"), expected)]
-        );
+        let expected =
+            Manifest { record: "new".to_owned(), ..facts.manifest(&key("2")).expect("a manifest") };
+        assert_eq!(updated_records(&before, &after, &facts), [(key("2"), expected)]);
     }
 
     #[test]

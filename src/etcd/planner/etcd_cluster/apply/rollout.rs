@@ -65,59 +65,37 @@ impl<'a> Rollout<'a> {
     /// The guards for the waves of the current task.
     pub fn guards(&self) -> Run {
         let mut announced = self.consent.clone();
-        if let Some(rollback) = self
-            .target
-            .as_ref()
-            .and_then(|target| target.rollback.clone())
-        {
+        if let Some(rollback) = self.target.as_ref().and_then(|target| target.rollback.clone()) {
             announced.get_or_insert_default().extend(rollback);
         }
-        Run {
-            machines: self.machines.clone(),
-            announced,
-        }
+        Run { machines: self.machines.clone(), announced }
     }
 
-    /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next one.
+    /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next
+    /// one.
     pub fn fail(&mut self, failure: Failure, observed: &Observed) {
         if std::mem::replace(&mut self.has_failed, true) {
             return;
         }
         let progress = &progress(self.view, self.consent.as_ref(), observed);
         let undo = |target: &Target| -> Vec<_> {
-            ROLLBACKS
-                .iter()
-                .flat_map(|rollback| rollback(progress, target, failure))
-                .collect()
+            ROLLBACKS.iter().flat_map(|rollback| rollback(progress, target, failure)).collect()
         };
         self.stages = self.target.as_deref().into_iter().flat_map(undo).collect();
     }
 
     /// The version that the current task rolls a member back to, if it is such a rollback.
     pub fn rollback_version(&self) -> Option<Version> {
-        let target = self
-            .target
-            .as_ref()
-            .filter(|target| target.rollback.is_some())?;
+        let target = self.target.as_ref().filter(|target| target.rollback.is_some())?;
         Some(target.desired.version.clone())
     }
 
     fn remember_machines(&mut self, desired: &Desired, observed: &Observed) {
         // A node that moves is identified by the machine that it was on.
-        let moves = |key: &NodeKey| {
-            desired
-                .change
-                .former
-                .iter()
-                .any(|former| former.key == *key)
-        };
-        let observed = observed
-            .hosts
-            .iter()
-            .filter(|(key, fact)| fact.known().is_some() && !moves(key));
-        self.machines
-            .hosts
-            .extend(observed.map(|(key, fact)| (key.clone(), fact.clone())));
+        let moves = |key: &NodeKey| desired.change.former.iter().any(|former| former.key == *key);
+        let observed =
+            observed.hosts.iter().filter(|(key, fact)| fact.known().is_some() && !moves(key));
+        self.machines.hosts.extend(observed.map(|(key, fact)| (key.clone(), fact.clone())));
     }
 }
 
@@ -126,12 +104,7 @@ fn progress<'a>(
     consent: Option<&'a Consent>,
     observed: &'a Observed,
 ) -> Progress<'a> {
-    Progress {
-        view,
-        observed,
-        is_creation: consent.is_none(),
-        consent,
-    }
+    Progress { view, observed, is_creation: consent.is_none(), consent }
 }
 
 #[cfg(test)]
@@ -208,10 +181,7 @@ mod tests {
         // A second member runs the new version, so the first one is no canary.
         "3.6.16".clone_into(&mut etcd_mut(&mut observed, "3").version);
         let mut rollout = failed(Failure::Step);
-        assert_eq!(
-            [(); 2].map(|()| next(&mut rollout, &observed)),
-            ["observe", "None"]
-        );
+        assert_eq!([(); 2].map(|()| next(&mut rollout, &observed)), ["observe", "None"]);
     }
 
     #[test]
@@ -223,9 +193,6 @@ mod tests {
         assert_eq!(next(&mut rollout, &view.observed), "install roots");
         assert_eq!(next(&mut rollout, &view.observed), "observe");
         assert!(next(&mut rollout, &view.observed).starts_with("converge"));
-        assert_eq!(
-            next(&mut rollout, &view.observed),
-            "Some(Err(Blocked(BothRootsNotTrusted)))"
-        );
+        assert_eq!(next(&mut rollout, &view.observed), "Some(Err(Blocked(BothRootsNotTrusted)))");
     }
 }

@@ -27,13 +27,15 @@ pub struct Run {
 }
 
 impl Run {
-    /// Whether every host must be observed first. During a creation, a missing host would never get its member.
+    /// Whether every host must be observed first. During a creation, a missing host would never get
+    /// its member.
     pub fn needs_every_host(&self, observed: &Observed) -> bool {
         self.announced.is_none() && !observed.bootstrapped()
     }
 
-    /// Whether a node's `next` step may run while `running` has not finished. A new cluster's certificates do not wait for
-    /// the transfer of its binaries. Its files do, because they enable its unit.
+    /// Whether a node's `next` step may run while `running` has not finished. A new cluster's
+    /// certificates do not wait for the transfer of its binaries. Its files do, because they enable
+    /// its unit.
     pub fn may_overlap(&self, observed: &Observed, running: &Step, next: &Step) -> bool {
         matches!(running, Step::InstallBinaries { .. })
             && matches!(next, Step::IssueCertificate { .. })
@@ -41,7 +43,8 @@ impl Run {
             && !observed.bootstrapped()
     }
 
-    /// Plans the remaining steps. If the CA failed to sign (`is_ca_unavailable`), steps that need no certificate come first.
+    /// Plans the remaining steps. If the CA failed to sign (`is_ca_unavailable`), steps that need
+    /// no certificate come first.
     ///
     /// # Errors
     /// The cluster is in a state that an operator must resolve.
@@ -62,14 +65,14 @@ impl Run {
         };
         if self.announced.is_none() {
             // The resource is not in the state yet.
-            plan.steps
-                .retain(|step| !matches!(step, Step::ClaimCreation { .. }));
+            plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
         check_safety(desired, observed, &plan)?;
         self.check_consent(desired, observed, plan)
     }
 
-    /// The guards for the rest of an apply that has compacted the history, which it does at most once.
+    /// The guards for the rest of an apply that has compacted the history, which it does at most
+    /// once.
     #[must_use]
     pub fn after_compaction(&self) -> Self {
         let mut run = self.clone();
@@ -79,7 +82,8 @@ impl Run {
         run
     }
 
-    /// Hides the history unless it may be compacted. Every deletion adds history, which must not stop other repairs.
+    /// Hides the history unless it may be compacted. Every deletion adds history, which must not
+    /// stop other repairs.
     fn without_ungranted_history(&self, observed: &Observed) -> Observed {
         let announced = self.announced.as_ref();
         let is_granted =
@@ -91,7 +95,8 @@ impl Run {
         observed
     }
 
-    /// Checks that the hosts are those that the change started on, and that they still hold this cluster.
+    /// Checks that the hosts are those that the change started on, and that they still hold this
+    /// cluster.
     fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Problem> {
         let refuse = |why: String, hint: &str| {
             let hint = hint.to_owned();
@@ -121,15 +126,16 @@ impl Run {
         if self.announced.is_some() && !is_known {
             return refuse(
                 "no reachable host has a record of this cluster".to_owned(),
-                "check that the correct hosts are reachable and that their disks are mounted, then \
-                 run `tofu plan` again.",
+                "check that the correct hosts are reachable and that their disks are mounted, \
+                 then run `tofu plan` again.",
             );
         }
         Ok(())
     }
 
-    /// Refuses a disruptive step that the plan did not announce, and blocks one that has become riskier than announced.
-    /// A cluster that has become healthier since the plan needs no new consent.
+    /// Refuses a disruptive step that the plan did not announce, and blocks one that has become
+    /// riskier than announced. A cluster that has become healthier since the plan needs no new
+    /// consent.
     fn check_consent(
         &self,
         desired: &Desired,
@@ -140,9 +146,7 @@ impl Run {
             return Ok(plan);
         };
         for step in plan.wave().iter().filter(|step| step.needs_consent()) {
-            let grant = step
-                .grant()
-                .and_then(|needed| announced.grant(&needed.disruption));
+            let grant = step.grant().and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
                 return Err(Problem::refusal(
                     format!(
@@ -156,15 +160,13 @@ impl Run {
                 && tolerance < promised
                 && observed.is_healthy(node)
             {
-                // Blocked and not refused, so that the apply waits for a host that is unreachable only briefly.
+                // Blocked and not refused, so that the apply waits for a host that is unreachable
+                // only briefly.
                 let reason = Blocker::LessToleranceThanAnnounced {
                     announced: Box::new(step.with_tolerance(promised)),
                     status: status(&ClusterState::new(desired, observed)),
                 };
-                return Ok(Plan {
-                    steps: Vec::new(),
-                    blocked: vec![reason],
-                });
+                return Ok(Plan { steps: Vec::new(), blocked: vec![reason] });
             }
         }
         Ok(plan)
@@ -202,18 +204,9 @@ mod tests {
     fn only_certificates_of_a_new_cluster_overlap_its_binaries() {
         let desired = desired(3);
         let (new, existing) = (observed_as(&desired, bare), observed(&desired));
-        let install = Step::InstallBinaries {
-            node: key("1"),
-            version: "3.6.16".to_owned(),
-        };
-        let issue = Step::IssueCertificate {
-            node: key("1"),
-            role: Role::Peer,
-        };
-        let write = Step::WriteFiles {
-            node: key("1"),
-            requires_restart: false,
-        };
+        let install = Step::InstallBinaries { node: key("1"), version: "3.6.16".to_owned() };
+        let issue = Step::IssueCertificate { node: key("1"), role: Role::Peer };
+        let write = Step::WriteFiles { node: key("1"), requires_restart: false };
         let (create, update) = (run(None), run(Some(&[])));
         assert!(create.may_overlap(&new, &install, &issue));
         assert!(!create.may_overlap(&new, &install, &write));
@@ -253,17 +246,12 @@ mod tests {
         let planned = facts.store_planned(&facts.store(), &consent);
         assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
         let loaded = Observed::load_consent(&planned);
-        let covers = |step: Step| {
-            loaded
-                .grant(&step.grant().expect("a disruption").disruption)
-                .is_some()
-        };
+        let covers =
+            |step: Step| loaded.grant(&step.grant().expect("a disruption").disruption).is_some();
         assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
-        // A failed apply leaves the planned private state behind, and the next plan must not inherit its consent.
-        assert_eq!(
-            facts.store_planned(&planned, &Consent::default()),
-            facts.store()
-        );
+        // A failed apply leaves the planned private state behind, and the next plan must not
+        // inherit its consent.
+        assert_eq!(facts.store_planned(&planned, &Consent::default()), facts.store());
         assert_eq!(Observed::load_consent(&facts.store()), Consent::default());
     }
 
@@ -276,10 +264,7 @@ mod tests {
         relist(&mut facts, |members| members[2].is_learner = true);
         let steps = roll_back_join(&desired, &facts, &joining).expect("a rollback");
         assert!(
-            matches!(
-                steps[..],
-                [Step::RemoveMember { .. }, Step::StopMember { .. }]
-            ),
+            matches!(steps[..], [Step::RemoveMember { .. }, Step::StopMember { .. }]),
             "{steps:?}"
         );
         for node in ["1", "2", "3"] {
@@ -287,10 +272,7 @@ mod tests {
         }
         let refusal =
             roll_back_join(&desired, &facts, &joining).expect_err("no host knows the cluster");
-        assert!(
-            refusal.cause.contains("violates a safety rule"),
-            "{refusal:?}"
-        );
+        assert!(refusal.cause.contains("violates a safety rule"), "{refusal:?}");
     }
 
     #[test]
@@ -303,10 +285,7 @@ mod tests {
         }
         let refused = run(Some(&[])).next(&desired, &facts, false);
         let refused = refused.expect_err("it may be another disk");
-        assert!(
-            refused.cause.starts_with("no reachable host"),
-            "{refused:?}"
-        );
+        assert!(refused.cause.starts_with("no reachable host"), "{refused:?}");
         assert!(run(None).needs_every_host(&facts));
         assert!(!run(None).needs_every_host(&observed(&desired)));
     }
@@ -338,23 +317,15 @@ mod tests {
         let owed = notes.manifest(&desired, &one, Note::NeedsRestart);
         assert_eq!((&*owed.started_with, owed.bootstrapped), ("", true));
         notes.wrote(&one, &owed);
-        assert_eq!(
-            notes.manifest(&desired, &one, Note::Nothing).started_with,
-            ""
-        );
+        assert_eq!(notes.manifest(&desired, &one, Note::Nothing).started_with, "");
         let started = notes.manifest(&desired, &one, Note::Started);
-        assert_eq!(
-            started.started_with,
-            fingerprint(&desired, &one, &desired.nodes[&one])
-        );
+        assert_eq!(started.started_with, fingerprint(&desired, &one, &desired.nodes[&one]));
     }
 
     #[test]
     fn a_starting_member_inherits_the_restore_mark() {
-        let restore = |trigger: &str| Restore {
-            trigger: Some(trigger.to_owned()),
-            ..Restore::default()
-        };
+        let restore =
+            |trigger: &str| Restore { trigger: Some(trigger.to_owned()), ..Restore::default() };
         let desired = desired(3).with(|next| next.restore = Some(restore("new")));
         let mut notes = Notes::default();
         for (node, trigger) in [("1", "new"), ("2", "old")] {

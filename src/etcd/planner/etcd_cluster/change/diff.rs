@@ -38,7 +38,8 @@ impl Change {
     }
 }
 
-/// Whether a change reaches members only by units of this provider, so that adopted ones converge with it.
+/// Whether a change reaches members only by units of this provider, so that adopted ones converge
+/// with it.
 fn forces_convergence(before: &Desired, desired: &Desired) -> bool {
     desired.trust == Trust::Kept
         && (before.options != desired.options

@@ -43,10 +43,7 @@ pub struct Desired {
 
 /// How a [`Spec`] differs from the one that was applied last, and how far the apply has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is independent of the others"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "each is independent of the others")]
 pub struct Change {
     /// Members that the configuration no longer has, or has on another machine.
     pub former: Vec<Former>,
@@ -68,11 +65,13 @@ pub struct Change {
     pub is_restart_requested: bool,
     /// `take_over` was removed, so members give up the certificates of the previous tool.
     pub was_kept: bool,
-    /// A changed setting only takes effect under this provider's units, so adopted members converge.
+    /// A changed setting only takes effect under this provider's units, so adopted members
+    /// converge.
     pub forces_convergence: bool,
     /// `clients_moved` is set for the first time, so the old members are removed.
     pub is_cutover: bool,
-    /// The cluster is destroyed while the old members remain, so its members leave their member list.
+    /// The cluster is destroyed while the old members remain, so its members leave their member
+    /// list.
     pub is_withdrawal: bool,
     /// The state has the restore trigger already, whatever hosts that joined since have recorded.
     pub is_restore_applied: bool,
@@ -114,10 +113,7 @@ impl Desired {
         problems: &mut Problems,
     ) -> Option<Self> {
         let spec = Spec::read(config, issuer, trusted_roots, archives, problems)?;
-        Some(Self {
-            spec,
-            change: Change::default(),
-        })
+        Some(Self { spec, change: Change::default() })
     }
 
     /// Returns an edited copy.
@@ -130,14 +126,13 @@ impl Desired {
 
     /// A node's name in messages: `node 1 (10.0.1.10)`.
     pub fn label(&self, key: &NodeKey) -> String {
-        self.nodes.get(key).map_or_else(
-            || format!("node {key}"),
-            |node| format!("node {key} ({})", node.host),
-        )
+        self.nodes
+            .get(key)
+            .map_or_else(|| format!("node {key}"), |node| format!("node {key} ({})", node.host))
     }
 
-    /// Whether the member list may contain the members of a cluster that this one has joined. The state has
-    /// `clients_moved` only after the last of them was removed.
+    /// Whether the member list may contain the members of a cluster that this one has joined. The
+    /// state has `clients_moved` only after the last of them was removed.
     pub fn is_migrating(&self) -> bool {
         self.migration.joins() && (!self.migration.are_clients_moved || self.change.is_cutover)
     }
@@ -156,10 +151,9 @@ impl Desired {
     pub fn trusted_path(&self) -> String {
         match (&self.change.overlap, self.trust) {
             (Some(overlap), _) => overlap.path(),
-            (None, Trust::Issuer) => self
-                .trusted_roots
-                .path(&self.name)
-                .unwrap_or_else(|| self.issuer.root_path()),
+            (None, Trust::Issuer) => {
+                self.trusted_roots.path(&self.name).unwrap_or_else(|| self.issuer.root_path())
+            }
             (None, Trust::Kept | Trust::Both) => roots_path(&self.name),
         }
     }
@@ -196,7 +190,8 @@ impl Desired {
         overlap.is_some_and(|overlap| overlap.former == self.issuer)
     }
 
-    /// Whether certificates are being reissued from the next CA, while members are configured to trust both.
+    /// Whether certificates are being reissued from the next CA, while members are configured to
+    /// trust both.
     pub(crate) fn is_reissuing(&self) -> bool {
         self.change.overlap.is_some() && !self.is_leaving_its_ca()
     }

@@ -40,9 +40,7 @@ pub(crate) fn joining(before: &Desired, desired: &Desired) -> Desired {
 /// Nodes that move to another machine.
 pub(crate) fn moves(before: &Desired, desired: &Desired) -> Vec<NodeKey> {
     let joining = desired.joining(before).into_iter();
-    joining
-        .filter(|key| before.nodes.contains_key(key))
-        .collect()
+    joining.filter(|key| before.nodes.contains_key(key)).collect()
 }
 
 /// Whether this change recovers from quorum loss by forcing a new cluster from one member.
@@ -85,8 +83,6 @@ pub(crate) fn staying<'a>(
 
 /// The configuration `before`, with the nodes in `keys` taken from the new configuration.
 pub(crate) fn moved(before: &Desired, desired: &Desired, keys: &[NodeKey]) -> Desired {
-    let nodes = keys
-        .iter()
-        .map(|key| (key.clone(), desired.nodes[key].clone()));
+    let nodes = keys.iter().map(|key| (key.clone(), desired.nodes[key].clone()));
     before.with(|next| next.nodes.extend(nodes))
 }

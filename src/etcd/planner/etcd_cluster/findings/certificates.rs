@@ -35,10 +35,8 @@ pub(super) fn certificates(
         let ip_addresses = sorted(&certificate.ip_addresses);
         let unlisted_sources = unlisted_sources(host, role, &ip_addresses);
         if !certificate.chain_error.is_empty() {
-            found.push(drifted(
-                format!("{path} was not issued by {}", desired.issuer.name),
-                remedy,
-            ));
+            found
+                .push(drifted(format!("{path} was not issued by {}", desired.issuer.name), remedy));
         } else if !certificate.key_matches {
             found.push(drifted(
                 format!("{role} certificate does not match its key {stem}.key"),
@@ -58,7 +56,8 @@ pub(super) fn certificates(
         } else if !unlisted_sources.is_empty() {
             found.push(drifted(
                 format!(
-                    "the host connects to other members from {}, which they reject: its peer certificate is for {}",
+                    "the host connects to other members from {}, which they reject: its peer \
+                     certificate is for {}",
                     unlisted_sources.join(", "),
                     ip_addresses.join(", ")
                 ),
@@ -97,7 +96,8 @@ pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> b
     })
 }
 
-/// The certificate of a role, if it is [`loadable`] and has the name that others use after the member's next start.
+/// The certificate of a role, if it is [`loadable`] and has the name that others use after the
+/// member's next start.
 pub(super) fn intact<'a>(
     desired: &Desired,
     key: &NodeKey,
@@ -107,14 +107,13 @@ pub(super) fn intact<'a>(
     loadable(desired, key, host, role).filter(|fact| {
         let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
         let is_named = names.iter().all(|name| fact.dns_names.contains(name))
-            && addresses
-                .iter()
-                .all(|name| fact.ip_addresses.contains(name));
+            && addresses.iter().all(|name| fact.ip_addresses.contains(name));
         is_named || role == Role::Client
     })
 }
 
-/// The certificate of a role, if the member can load it and it is valid now. Its issuer is not checked.
+/// The certificate of a role, if the member can load it and it is valid now. Its issuer is not
+/// checked.
 pub(super) fn loadable<'a>(
     desired: &Desired,
     key: &NodeKey,
@@ -133,7 +132,8 @@ pub(super) fn loadable<'a>(
     })
 }
 
-/// Whether the certificate of a role is [`intact`], and the other members accept it on a new connection.
+/// Whether the certificate of a role is [`intact`], and the other members accept it on a new
+/// connection.
 pub(super) fn is_accepted(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
     intact(desired, key, host, role).is_some_and(|fact| {
         fact.chain_error.is_empty() && unlisted_sources(host, role, &fact.ip_addresses).is_empty()
@@ -143,10 +143,7 @@ pub(super) fn is_accepted(desired: &Desired, key: &NodeKey, host: &HostFacts, ro
 /// Source addresses of the host's peer connections that the certificate does not list.
 fn unlisted_sources<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str> {
     let sources = host.sources.iter().filter(|_| role == Role::Peer);
-    sources
-        .filter(|source| !named.contains(source))
-        .map(String::as_str)
-        .collect()
+    sources.filter(|source| !named.contains(source)).map(String::as_str).collect()
 }
 
 /// A peer certificate may list extra addresses, which the host once used as source addresses.
@@ -166,13 +163,9 @@ fn sorted(list: &[String]) -> Vec<String> {
 
 fn validity_fault(role: Role, certificate: &CertificateFact, now_ms: i64) -> Option<String> {
     if certificate.ends_ms() <= now_ms {
-        Some(format!(
-            "the {role} certificate has expired, and is no longer accepted"
-        ))
+        Some(format!("the {role} certificate has expired, and is no longer accepted"))
     } else if certificate.not_before_ms > now_ms {
-        Some(format!(
-            "the {role} certificate is not valid yet according to this host's clock"
-        ))
+        Some(format!("the {role} certificate is not valid yet according to this host's clock"))
     } else {
         is_late(certificate, now_ms)
             .then(|| format!("renewal of the {role} certificate is overdue"))

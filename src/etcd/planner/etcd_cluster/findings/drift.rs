@@ -49,16 +49,11 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
     if !state.is_bootstrapped() {
         return Vec::new();
     }
-    let of_cluster = |kind, sentence| Drift {
-        node: None,
-        kind,
-        sentence,
-    };
+    let of_cluster = |kind, sentence| Drift { node: None, kind, sentence };
     // On the wrong machine everything would appear to be missing.
     let machines = machines::wrong_machine(state, &Observed::default()).into_iter();
-    let mut entries: Vec<Drift> = machines
-        .map(|blocker| of_cluster(DriftKind::Other, blocker.to_string()))
-        .collect();
+    let mut entries: Vec<Drift> =
+        machines.map(|blocker| of_cluster(DriftKind::Other, blocker.to_string())).collect();
     // In a split brain, the member list of one side says nothing about the other.
     entries.extend(
         split_brain(state).map(|split| of_cluster(DriftKind::SplitBrain, split.to_string())),
@@ -102,11 +97,7 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
             add(key, kind, sentence);
         }
         let renewals = Role::ALL.into_iter().filter_map(|role| {
-            unrenewable(
-                &format!("the {role} certificate"),
-                certificate(role)?,
-                host.now_ms,
-            )
+            unrenewable(&format!("the {role} certificate"), certificate(role)?, host.now_ms)
         });
         for sentence in renewals.chain(takeover::stale_copies(state, key)) {
             add(key, DriftKind::Other, sentence);

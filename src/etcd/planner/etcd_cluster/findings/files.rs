@@ -32,21 +32,13 @@ pub(super) fn written(
     bootstrapped: bool,
     found: &mut Vec<Finding>,
 ) {
-    let phase = if bootstrapped {
-        InitialState::Existing
-    } else {
-        InitialState::New
-    };
+    let phase = if bootstrapped { InitialState::Existing } else { InitialState::New };
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in files::files(desired, key, node, phase) {
         let Some(fact) = host.files.get(&file.path) else {
             // The options that the member read from the deleted file are unknown.
             let needs_restart = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
-            let remedy = if needs_restart {
-                Remedy::WriteAndRestart
-            } else {
-                Remedy::Write
-            };
+            let remedy = if needs_restart { Remedy::WriteAndRestart } else { Remedy::Write };
             found.push(drifted(format!("{} is missing", file.path), remedy));
             continue;
         };
@@ -72,8 +64,8 @@ pub(super) fn written(
     }
 }
 
-/// `is_up` is whether the member of a bootstrapped cluster is running. If so, a version change is written immediately
-/// before the restart that applies it.
+/// `is_up` is whether the member of a bootstrapped cluster is running. If so, a version change is
+/// written immediately before the restart that applies it.
 fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Finding> {
     if fact.is_edited() {
         return Some(drifted(format!("{} was edited", file.path), Remedy::Write));
@@ -107,11 +99,7 @@ fn configuration(
     let differs = !differences.is_empty();
     // A stopped member reads the file when it starts.
     let needs_restart = differs && bootstrapped && unit.is_some_and(|unit| has_read(unit, fact));
-    let remedy = if needs_restart {
-        Remedy::WriteAndRestart
-    } else {
-        Remedy::Write
-    };
+    let remedy = if needs_restart { Remedy::WriteAndRestart } else { Remedy::Write };
     if fact.is_edited() {
         let detail = match (&fact.content, differs) {
             (None, _) => "was edited and is no longer a text file".to_owned(),
@@ -125,8 +113,9 @@ fn configuration(
     (differs || state_differs).then(|| requested(remedy))
 }
 
-/// Whether the member may be running with the file's current contents. A unit that is still starting may have read any
-/// version. A file that was edited, read and edited again cannot be detected.
+/// Whether the member may be running with the file's current contents. A unit that is still
+/// starting may have read any version. A file that was edited, read and edited again cannot be
+/// detected.
 fn has_read(unit: &UnitFact, fact: &FileFact) -> bool {
     // systemd reports whole seconds.
     let since_edit =
@@ -142,7 +131,8 @@ fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -
     let expected = plain(effective(desired, key, node));
     let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
     if desired.adoption.keeps_gateway && !fact.is_edited() {
-        // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart members.
+        // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart
+        // members.
         names.retain(|name| *name != GATEWAY);
     }
     names

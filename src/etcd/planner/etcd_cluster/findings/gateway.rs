@@ -15,7 +15,8 @@ use crate::{
     observation::facts::{HostFacts, UnitFact},
 };
 
-/// Checks the files that the member's configuration file already refers to. Others are written together with it.
+/// Checks the files that the member's configuration file already refers to. Others are written
+/// together with it.
 pub(super) fn files(
     desired: &Desired,
     key: &NodeKey,

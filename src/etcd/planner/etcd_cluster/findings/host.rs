@@ -37,10 +37,9 @@ pub(super) fn prepared(
 ) {
     for data in desired.paths(key).directories() {
         match host.files.get(&data) {
-            None => found.push(drifted(
-                format!("data directory {data} is missing"),
-                Remedy::Prepare,
-            )),
+            None => {
+                found.push(drifted(format!("data directory {data} is missing"), Remedy::Prepare))
+            }
             Some(fact) if !fact.misowned_path.is_empty() => found.push(drifted(
                 format!(
                     "{} is not owned by {}, so the member cannot write to it",
@@ -59,10 +58,7 @@ pub(super) fn prepared(
         if path == names::HOME && spares_home(desired, host) {
             continue;
         }
-        let sentence = host
-            .files
-            .get(path)
-            .and_then(|fact| directory_drift(path, fact, mode));
+        let sentence = host.files.get(path).and_then(|fact| directory_drift(path, fact, mode));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
     }
     let root = desired.issuer.root_path();
@@ -107,25 +103,16 @@ pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
     let owner = names::owner(&desired.name);
     let own = ["etcd", "etcdctl", "etcdutl"].map(|name| format!("{directory}/{name}"));
     // The step CLI is installed so that operators can inspect certificates.
-    for path in own
-        .into_iter()
-        .chain([format!("/opt/step/{}/step", version::STEP)])
-    {
+    for path in own.into_iter().chain([format!("/opt/step/{}/step", version::STEP)]) {
         if let Some(fault) = binary_fault(&path, host) {
             found.push(drifted(fault, Remedy::Install));
-        } else if host
-            .files
-            .get(&path)
-            .is_some_and(|file| file.owner != owner)
-        {
-            // The ledger must list this cluster as a user, or the removal of the last other one would delete the binary.
+        } else if host.files.get(&path).is_some_and(|file| file.owner != owner) {
+            // The ledger must list this cluster as a user, or the removal of the last other one
+            // would delete the binary.
             found.push(requested(Remedy::Install));
         }
     }
-    for (project, version) in [
-        (Project::Etcd, &desired.version),
-        (Project::Step, &version::STEP),
-    ] {
+    for (project, version) in [(Project::Etcd, &desired.version), (Project::Step, &version::STEP)] {
         let sentence = other_archive(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
@@ -133,10 +120,7 @@ pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
     found
         .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
     for path in names::binary_directories(&desired.version) {
-        let sentence = host
-            .files
-            .get(&path)
-            .and_then(|fact| directory_drift(&path, fact, PUBLIC));
+        let sentence = host.files.get(&path).and_then(|fact| directory_drift(&path, fact, PUBLIC));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
 }

@@ -31,10 +31,7 @@ pub(super) fn running(
     found: &mut Vec<Finding>,
 ) {
     let manifest = state.manifest(key);
-    if manifest
-        .as_ref()
-        .is_none_or(|manifest| !manifest.bootstrapped)
-    {
+    if manifest.as_ref().is_none_or(|manifest| !manifest.bootstrapped) {
         found.push(requested(Remedy::Finish));
     }
     let name = names::unit(&desired.name, key);
@@ -70,10 +67,8 @@ pub(super) fn running(
     let joining = names::joining(&desired.name, key);
     let votes = matches!(state.standing(key), Standing::Voter(_));
     if votes && host.files.contains_key(&joining) {
-        found.push(drifted(
-            format!("{joining} lets {name} start without its data"),
-            Remedy::Rejoin,
-        ));
+        found
+            .push(drifted(format!("{joining} lets {name} start without its data"), Remedy::Rejoin));
     }
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = unit.is_some_and(|unit| drop_in::overriding(unit, file).is_some());
@@ -124,7 +119,8 @@ fn restart_finding(
     (options_changed || binary_changes).then(|| requested(Remedy::Restart))
 }
 
-/// Why the member must rejoin: it is not in the member list, is a learner, or has missing or outdated data.
+/// Why the member must rejoin: it is not in the member list, is a learner, or has missing or
+/// outdated data.
 fn rejoin_reason(
     state: &ClusterState<'_>,
     desired: &Desired,
@@ -150,8 +146,8 @@ fn rejoin_reason(
     }
 }
 
-/// Whether an unhealthy member should be reported. If fewer than a quorum of hosts were observed, the unreachable hosts
-/// are the likely cause.
+/// Whether an unhealthy member should be reported. If fewer than a quorum of hosts were observed,
+/// the unreachable hosts are the likely cause.
 fn can_attribute_failure(state: &ClusterState<'_>) -> bool {
     let observed_hosts = |key: &&NodeKey| state.host(key).is_some();
     let observed_hosts = state.nodes().filter(observed_hosts).count();

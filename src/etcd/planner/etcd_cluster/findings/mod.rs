@@ -1,6 +1,7 @@
 //! Differences between each host and the configuration, each with its remedy.
 //!
-//! Both the drift and the plan derive from this list, so every drift sentence has a step and every step has a cause.
+//! Both the drift and the plan derive from this list, so every drift sentence has a step and every
+//! step has a cause.
 
 mod certificates;
 pub(crate) mod drift;
@@ -33,7 +34,8 @@ use crate::{
 /// One difference between a host and the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
-    /// The drift sentence, without the node prefix. `None` for work caused by a configuration change.
+    /// The drift sentence, without the node prefix. `None` for work caused by a configuration
+    /// change.
     pub(crate) drift: Option<String>,
     pub(crate) remedy: Remedy,
 }
@@ -62,17 +64,11 @@ pub(crate) enum Remedy {
 }
 
 fn drifted(sentence: String, remedy: Remedy) -> Finding {
-    Finding {
-        drift: Some(sentence),
-        remedy,
-    }
+    Finding { drift: Some(sentence), remedy }
 }
 
 fn requested(remedy: Remedy) -> Finding {
-    Finding {
-        drift: None,
-        remedy,
-    }
+    Finding { drift: None, remedy }
 }
 
 /// The findings on all hosts that were observed.
@@ -85,8 +81,8 @@ impl<'a> Findings<'a> {
         Self(state.desired.nodes.iter().filter_map(of_node).collect())
     }
 
-    /// The findings that can be repaired without the CA. Excludes certificate issuance, and all work on nodes whose
-    /// members cannot run without new certificates.
+    /// The findings that can be repaired without the CA. Excludes certificate issuance, and all
+    /// work on nodes whose members cannot run without new certificates.
     pub(crate) fn without_ca(state: &ClusterState<'a>) -> Self {
         let mut all = Self::all(state);
         all.0.retain(|key, _| {
@@ -125,10 +121,7 @@ impl<'a> Findings<'a> {
 
     /// The first finding of a node with this remedy.
     pub(crate) fn get(&self, key: &NodeKey, remedy: Remedy) -> Option<&Finding> {
-        self.0
-            .get(key)?
-            .iter()
-            .find(|finding| finding.remedy == remedy)
+        self.0.get(key)?.iter().find(|finding| finding.remedy == remedy)
     }
 
     pub(crate) fn has(&self, key: &NodeKey, remedy: Remedy) -> bool {
@@ -201,18 +194,17 @@ fn findings(
     if state.is_on_other_disks(key) {
         let now = &state.located(key).disks;
         found.push(drifted(
-            format!(
-                "its data is stored in {now}, expected {}",
-                state.desired.disks
-            ),
+            format!("its data is stored in {now}, expected {}", state.desired.disks),
             Remedy::Relocate,
         ));
         // Create the directories first, so that a failure occurs before any member is removed.
-        if !state.desired.paths(key).directories().iter().all(|path| {
-            host.files
-                .get(path)
-                .is_some_and(|file| !file.owner.is_empty())
-        }) {
+        if !state
+            .desired
+            .paths(key)
+            .directories()
+            .iter()
+            .all(|path| host.files.get(path).is_some_and(|file| !file.owner.is_empty()))
+        {
             found.push(requested(Remedy::Prepare));
         }
     }

@@ -80,11 +80,7 @@ mod tests {
 
     fn count(desired: &Desired, facts: &Observed) -> [usize; 3] {
         ["1", "2", "3"].map(|node| {
-            lists(
-                &ClusterState::new(desired, facts),
-                facts.host(&key(node)).expect("a host"),
-            )
-            .len()
+            lists(&ClusterState::new(desired, facts), facts.host(&key(node)).expect("a host")).len()
         })
     }
 

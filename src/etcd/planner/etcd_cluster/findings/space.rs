@@ -1,4 +1,5 @@
-//! Keeps databases below their quota, and disarms the NOSPACE alarm, during which etcd refuses writes.
+//! Keeps databases below their quota, and disarms the NOSPACE alarm, during which etcd refuses
+//! writes.
 
 use crate::{
     etcd_cluster::{
@@ -13,8 +14,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// The share of the quota that must be reclaimable to defragment before an alarm. etcd grows the file in steps of 16
-/// MiB.
+/// The share of the quota that must be reclaimable to defragment before an alarm. etcd grows the
+/// file in steps of 16 MiB.
 const MIN_RECLAIM_PERCENT: u64 = 20;
 
 /// The remedy for a full database.
@@ -41,14 +42,16 @@ impl Relief {
             }
             Self::Disarm => {
                 format!(
-                    "{member} refuses writes: the NOSPACE alarm is still active, although its database is below the quota"
+                    "{member} refuses writes: the NOSPACE alarm is still active, although its \
+                     database is below the quota"
                 )
             }
         }
     }
 }
 
-/// The next action for a member whose database is full, or was when the alarm was raised. There is none if live keys fill it.
+/// The next action for a member whose database is full, or was when the alarm was raised. There is
+/// none if live keys fill it.
 pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> {
     let etcd = state.member(key)?;
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
@@ -56,7 +59,8 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     alarms.retain(|(_, kind)| kind == "NOSPACE");
     let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
     if !has_room(size) {
-        // A member updates its figure at its next commit, which the alarm can postpone indefinitely. All have the same keys.
+        // A member updates its figure at its next commit, which the alarm can postpone
+        // indefinitely. All have the same keys.
         let voters = state
             .statuses()
             .filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
@@ -76,17 +80,12 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     }
     // An alarm outlives the removal of the member that raised it.
     let answers = |id: u64| state.statuses().any(|etcd| etcd.member_id == id);
-    let is_raiser = alarms
-        .iter()
-        .any(|(id, _)| *id == etcd.member_id || !answers(*id));
+    let is_raiser = alarms.iter().any(|(id, _)| *id == etcd.member_id || !answers(*id));
     is_raiser.then_some(Relief::Disarm)
 }
 
 pub(crate) fn defragment(desired: &Desired, key: &NodeKey) -> Step {
-    Step::Defragment {
-        node: key.clone(),
-        tolerance: tolerance(desired),
-    }
+    Step::Defragment { node: key.clone(), tolerance: tolerance(desired) }
 }
 
 #[cfg(test)]
@@ -101,7 +100,8 @@ mod tests {
         observation::observed::Observed,
     };
 
-    /// A cluster in which member 2 raised the alarm. The sizes apply to all databases and are in MiB.
+    /// A cluster in which member 2 raised the alarm. The sizes apply to all databases and are in
+    /// MiB.
     fn full(file: u64, used: u64) -> (Desired, Observed) {
         let desired = desired(3);
         let mut facts = observed(&desired);
@@ -125,10 +125,8 @@ mod tests {
         assert_eq!(actions(&desired, &observed), ["disarm the NOSPACE alarm"]);
         assert_eq!(
             drift(&ClusterState::new(&desired, &observed)),
-            [
-                "node 2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
-             below the quota"
-            ]
+            ["node 2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, \
+              although its database is below the quota"]
         );
     }
 
@@ -147,11 +145,7 @@ mod tests {
         );
         etcd_mut(&mut observed, "2").database_size_bytes = 100 << 20;
         // The other members would raise the alarm again immediately.
-        assert!(
-            !actions(&desired, &observed)
-                .iter()
-                .any(|step| step.starts_with("disarm"))
-        );
+        assert!(!actions(&desired, &observed).iter().any(|step| step.starts_with("disarm")));
     }
 
     #[test]
@@ -160,7 +154,8 @@ mod tests {
         for node in ["1", "2", "3"] {
             etcd_mut(&mut observed, node).alarms.clear();
         }
-        let why = "node 2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
+        let why = "node 2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs \
+                   defragmentation";
         assert_eq!(drift(&ClusterState::new(&desired, &observed))[1], why);
         assert_eq!(actions(&desired, &observed).len(), 4);
     }

@@ -12,7 +12,8 @@ use crate::{
 pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
     let path = names::tmpfiles_rule(&desired.name);
     let fault = match host.files.get(&path) {
-        // Releases that wrote no rule observed neither path, so their facts do not show it to be missing.
+        // Releases that wrote no rule observed neither path, so their facts do not show it to be
+        // missing.
         None if host.files.contains_key(names::VENDOR_TMPFILES) => "is missing",
         Some(file) if file.is_edited() => "was edited",
         None | Some(_) => return None,

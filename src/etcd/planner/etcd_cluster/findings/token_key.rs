@@ -16,8 +16,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// `user` is the one that the member currently runs as. etcd reads the key only at startup, so restoring the file needs
-/// no restart.
+/// `user` is the one that the member currently runs as. etcd reads the key only at startup, so
+/// restoring the file needs no restart.
 pub(super) fn finding(state: &ClusterState<'_>, user: &str, key: &NodeKey) -> Option<Finding> {
     match token_key_action(state, key) {
         TokenKeyAction::Keep => return None,

@@ -69,7 +69,8 @@ impl Forecast {
                     forecast.lines.push(line);
                     continue;
                 }
-                // Other tasks have no steps, and other halts depend on what only an apply can observe.
+                // Other tasks have no steps, and other halts depend on what only an apply can
+                // observe.
                 Some(Next::Task(_) | Next::Halt(Halt::Refused(_) | Halt::Blocked(_))) => continue,
                 Some(Next::Halt(Halt::NoVersionPath(refusal))) => {
                     forecast.no_version_path = Some(refusal);
@@ -98,16 +99,17 @@ impl Forecast {
     /// Adds the steps that the phase table plans for a stage.
     fn walk(&mut self, stage: &Desired, facts: &Observed) {
         let mut plan = plan_with(stage, facts, Ca::of(stage));
-        // The expected facts do not model what these steps install, so the table would plan them in every stage.
-        plan.steps
-            .retain(|step| !(prepares_host(step) && self.steps.contains(step)));
+        // The expected facts do not model what these steps install, so the table would plan them in
+        // every stage.
+        plan.steps.retain(|step| !(prepares_host(step) && self.steps.contains(step)));
         if self.blocked.is_empty() {
             self.blocked = std::mem::take(&mut plan.blocked);
         }
         self.add(plan.steps);
     }
 
-    /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries members with other credentials.
+    /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries
+    /// members with other credentials.
     fn walk_first(&mut self, stage: &Desired, facts: &Observed) {
         if stage.restarts_together() {
             if let Some(blocker) = before_full_restart(&ClusterState::new(stage, facts)) {
@@ -118,10 +120,7 @@ impl Forecast {
             // The table stops at that restart. Members without data rejoin after it.
             let is_restarted = |key: &&NodeKey| {
                 facts.has_data(stage, key)
-                    && matches!(
-                        standing(stage, facts, key),
-                        Standing::Voter(_) | Standing::Unknown
-                    )
+                    && matches!(standing(stage, facts, key), Standing::Voter(_) | Standing::Unknown)
             };
             let restarted: Vec<&NodeKey> = stage.nodes.keys().filter(is_restarted).collect();
             if !restarted.is_empty() && self.blocked.is_empty() {
@@ -129,7 +128,8 @@ impl Forecast {
             }
         } else {
             self.walk(stage, facts);
-            // The table stops at a removal while there is no member list. The reconnection brings it back.
+            // The table stops at a removal while there is no member list. The reconnection brings
+            // it back.
             if let [Blocker::UnsafeRemoval { .. }] = self.blocked[..]
                 && let Some(expected) = reconnected(stage, facts)
             {
@@ -140,13 +140,12 @@ impl Forecast {
         if may_hide_members(&ClusterState::new(stage, facts)) {
             self.blocked.retain(holds_with_hidden_members);
             let all = serving(stage, facts, &reached_by(stage, facts));
-            self.add_missing(stage, &all, |step| {
-                matches!(step, Step::RestartMember { .. })
-            });
+            self.add_missing(stage, &all, |step| matches!(step, Step::RestartMember { .. }));
         }
     }
 
-    /// Adds the selected steps that the table plans for these facts, unless they are announced already.
+    /// Adds the selected steps that the table plans for these facts, unless they are announced
+    /// already.
     fn add_missing(&mut self, stage: &Desired, facts: &Observed, is_selected: fn(&Step) -> bool) {
         let mut steps = plan_with(stage, facts, Ca::Available).steps;
         steps.retain(|step| is_selected(step) && !self.covers(step));
@@ -172,11 +171,7 @@ impl Forecast {
         });
         let (before, after) = steps.split_at(first_join.unwrap_or(0));
         self.lines.extend(summary::lines(before));
-        self.lines.extend(
-            self.scale_up
-                .take_if(|_| first_join.is_some())
-                .map(|(line, _)| line),
-        );
+        self.lines.extend(self.scale_up.take_if(|_| first_join.is_some()).map(|(line, _)| line));
         self.lines.extend(summary::lines(after));
         self.steps.extend(steps);
     }
@@ -194,7 +189,8 @@ fn holds_with_hidden_members(blocker: &Blocker) -> bool {
     )
 }
 
-/// Whether a step only installs something on a host. Files are an exception, because each stage renders its own.
+/// Whether a step only installs something on a host. Files are an exception, because each stage
+/// renders its own.
 fn prepares_host(step: &Step) -> bool {
     !step.ends_wave() && !matches!(step, Step::WriteFiles { .. })
 }

@@ -1,7 +1,9 @@
-//! The facts that a preview plans from: those of the refresh, and those expected once a stage has converged.
+//! The facts that a preview plans from: those of the refresh, and those expected once a stage has
+//! converged.
 //!
-//! `ClusterState::after` covers the steps within one walk of the table. The next stage has another configuration, and
-//! derives its findings from these facts. An apply observes the hosts instead, so no safety decision depends on them.
+//! `ClusterState::after` covers the steps within one walk of the table. The next stage has another
+//! configuration, and derives its findings from these facts. An apply observes the hosts instead,
+//! so no safety decision depends on them.
 
 use formats::{quorum::Quorum, role::Role};
 use semver::Version;
@@ -48,30 +50,24 @@ pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
         // A host that is created in the same apply has nothing yet.
         for key in joining(before, &view.desired).nodes.keys() {
             if !view.joining.contains(key) {
-                observed
-                    .hosts
-                    .insert(key.clone(), Fact::Known(HostFacts::default()));
+                observed.hosts.insert(key.clone(), Fact::Known(HostFacts::default()));
             }
         }
     }
     observed
 }
 
-/// The nodes that a stage brings to its configuration. Without a CA, those are the ones with valid certificates.
+/// The nodes that a stage brings to its configuration. Without a CA, those are the ones with valid
+/// certificates.
 pub(crate) fn reached_by<'a>(stage: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     if stage.is_leaving_its_ca() {
-        return Findings::without_ca(&ClusterState::new(stage, observed))
-            .nodes()
-            .collect();
+        return Findings::without_ca(&ClusterState::new(stage, observed)).nodes().collect();
     }
-    stage
-        .nodes
-        .keys()
-        .filter(|key| observed.host(key).is_some())
-        .collect()
+    stage.nodes.keys().filter(|key| observed.host(key).is_some()).collect()
 }
 
-/// The same facts as a client of the next CA observes them, while all members still depend on the former one.
+/// The same facts as a client of the next CA observes them, while all members still depend on the
+/// former one.
 pub(crate) fn rejected(stage: &Desired, observed: &Observed) -> Observed {
     let mut observed = observed.clone();
     for (key, fact) in &mut observed.hosts {
@@ -87,14 +83,10 @@ pub(crate) fn rejected(stage: &Desired, observed: &Observed) -> Observed {
 pub(crate) fn serving(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Observed {
     let entries = entries(stage, observed, nodes);
     let listed = entries.iter().map(|(_, entry)| entry);
-    let members: Vec<MemberFact> = listed
-        .chain(unknown_members(stage, observed))
-        .cloned()
-        .collect();
+    let members: Vec<MemberFact> =
+        listed.chain(unknown_members(stage, observed)).cloned().collect();
     let mut expected = observed.clone();
-    expected
-        .hosts
-        .retain(|key, _| stage.nodes.contains_key(key));
+    expected.hosts.retain(|key, _| stage.nodes.contains_key(key));
     for (key, fact) in &mut expected.hosts {
         let Fact::Known(host) = fact else { continue };
         let entry = entries.iter().find(|(node, _)| *node == key);
@@ -105,7 +97,8 @@ pub(crate) fn serving(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) 
     expected
 }
 
-/// The facts once the members of `nodes` are healthy voters that run with the configuration of `stage`.
+/// The facts once the members of `nodes` are healthy voters that run with the configuration of
+/// `stage`.
 pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Observed {
     let mut expected = serving(stage, observed, nodes);
     for key in nodes {
@@ -118,21 +111,18 @@ pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]
     expected
 }
 
-/// The facts once the members that have lost their addresses are a quorum again (ADR 34). They have yet to restart without their
-/// proxies, and the former members are still listed. `None` unless the member list can be inferred, and that quorum is certain.
+/// The facts once the members that have lost their addresses are a quorum again (ADR 34). They have
+/// yet to restart without their proxies, and the former members are still listed. `None` unless the
+/// member list can be inferred, and that quorum is certain.
 pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Option<Observed> {
     let cluster = ClusterState::new(stage, observed);
-    let with_data: Vec<&NodeKey> = cluster
-        .nodes()
-        .filter(|key| cluster.has_data(key))
-        .collect();
+    let with_data: Vec<&NodeKey> = cluster.nodes().filter(|key| cluster.has_data(key)).collect();
     let former = &stage.change.former;
-    // A node without data, or with the peer URL of a former member, needs a removal by an ID that is not known yet.
+    // A node without data, or with the peer URL of a former member, needs a removal by an ID that
+    // is not known yet.
     let is_inferable = stage.nodes.iter().all(|(key, node)| {
         let is_replaced = former.iter().any(|former| former.key == *key);
-        let is_listed = former
-            .iter()
-            .any(|former| former.peer_url == stage.peer_url(node));
+        let is_listed = former.iter().any(|former| former.peer_url == stage.peer_url(node));
         !is_listed && is_replaced != with_data.contains(&key)
     });
     let has_quorum = Quorum::of(with_data.len() + former.len()).is_met_by(with_data.len());
@@ -160,7 +150,8 @@ pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Option<Observ
     Some(expected)
 }
 
-/// The nodes' entries in the member list. An ID that is not known yet is made up, and no step shows it.
+/// The nodes' entries in the member list. An ID that is not known yet is made up, and no step shows
+/// it.
 fn entries<'a>(
     stage: &'a Desired,
     observed: &Observed,
@@ -264,7 +255,8 @@ fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
     });
 }
 
-/// Sets the result of verifying a member's certificates against the CA that the cluster ends up with.
+/// Sets the result of verifying a member's certificates against the CA that the cluster ends up
+/// with.
 fn mark_certificates(stage: &Desired, key: &NodeKey, host: &mut HostFacts, is_from_former: bool) {
     for role in Role::ALL {
         let stem = stage.certificate_stem(key, role.as_str());

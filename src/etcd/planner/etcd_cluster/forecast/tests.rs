@@ -78,10 +78,7 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
     for fault in faults {
         let mut facts = observed(&before);
         fault(&before, &mut facts);
-        assert_eq!(
-            later_hops(&forecast(&before, running(3, "3.7.3"), facts)),
-            clean
-        );
+        assert_eq!(later_hops(&forecast(&before, running(3, "3.7.3"), facts)), clean);
     }
     let restoring = running(3, "3.7.3").with(|next| {
         next.restore = Some(Restore {
@@ -90,20 +87,14 @@ fn a_later_hop_repeats_no_repair_and_no_restore() {
             ..Restore::default()
         });
     });
-    assert_eq!(
-        later_hops(&forecast(&before, restoring, observed(&before))),
-        clean
-    );
+    assert_eq!(later_hops(&forecast(&before, restoring, observed(&before))), clean);
 }
 
 /// Fails if a new kind of finding is missing from the expected facts.
 #[test]
 fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
     let (before, last) = (running(3, "3.5.35"), running(3, "3.7.3"));
-    let (hop, facts) = (
-        at_version(&last, &Version::new(3, 6, 16)),
-        observed(&before),
-    );
+    let (hop, facts) = (at_version(&last, &Version::new(3, 6, 16)), observed(&before));
     let expected = converged(&hop, &facts, &reached_by(&hop, &facts));
     assert_eq!(
         plan_with(&last, &expected, Ca::Available),
@@ -148,11 +139,8 @@ fn a_resumed_rotation_announces_the_replacement_of_a_member_that_lost_its_data()
         assert_eq!(other_trusted_roots(&after, &facts, &key(node)), None);
         host_mut(&mut facts, node).etcd_in_rotation = response;
     }
-    let removal = Step::RemoveMember {
-        node: key("3"),
-        member_id: id(&key("3")),
-        why: Removal::Lost,
-    };
+    let removal =
+        Step::RemoveMember { node: key("3"), member_id: id(&key("3")), why: Removal::Lost };
     let forecast = forecast(&before, after, facts);
     assert!(forecast.steps.contains(&removal), "{:?}", forecast.lines);
 }
@@ -169,13 +157,11 @@ fn a_resumed_rotation_reports_a_split_brain() {
         etcd.members.truncate(1);
     }
     let blocked = forecast(&before, after, facts).blocked;
-    assert!(
-        matches!(blocked[..], [Blocker::SplitBrain(_)]),
-        "{blocked:?}"
-    );
+    assert!(matches!(blocked[..], [Blocker::SplitBrain(_)]), "{blocked:?}");
 }
 
-/// Gives `moved` new addresses on their machines, and the last node a new machine. No member has a quorum.
+/// Gives `moved` new addresses on their machines, and the last node a new machine. No member has a
+/// quorum.
 fn readdressed_and_replaced(before: &Desired, moved: &[&str]) -> (Desired, Observed) {
     let (mut after, mut facts) = (before.clone(), observed(before));
     let last = before.nodes.len().to_string();
@@ -203,11 +189,7 @@ fn a_member_that_kept_its_address_restarts_on_request_after_a_reconnection() {
     let forecast = forecast(&before, after, facts);
     let is_restart =
         |step: &Step| matches!(step, Step::RestartMember { node, .. } if *node == key("2"));
-    assert!(
-        forecast.steps.iter().any(is_restart),
-        "{:#?}",
-        forecast.lines
-    );
+    assert!(forecast.steps.iter().any(is_restart), "{:#?}", forecast.lines);
     assert_eq!(forecast.blocked, []);
 }
 

@@ -12,16 +12,14 @@ use crate::{
     name::NodeKey,
 };
 
-/// A voter may stop serving while the other voters are a quorum. `tolerance` is what the step states.
+/// A voter may stop serving while the other voters are a quorum. `tolerance` is what the step
+/// states.
 pub(super) fn disrupt(
     evidence: Evidence<'_>,
     node: &NodeKey,
     tolerance: Option<usize>,
 ) -> Option<&'static str> {
-    let response = evidence
-        .observed
-        .host(node)
-        .and_then(|host| host.etcd.as_ref());
+    let response = evidence.observed.host(node).and_then(|host| host.etcd.as_ref());
     if response.is_some_and(|etcd| !etcd.reachable && !etcd.denied.is_empty()) {
         return Some("its member denies health checks, so its return cannot be observed");
     }
@@ -54,8 +52,8 @@ pub(super) fn remove(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
     incomplete_status(evidence).or_else(|| inconsistency(evidence))
 }
 
-/// All members may stop at once only in a CA rotation, and only if no quorum serves with the new CA. A serving minority
-/// may stop only if the rotation was planned with a full restart.
+/// All members may stop at once only in a CA rotation, and only if no quorum serves with the new
+/// CA. A serving minority may stop only if the rotation was planned with a full restart.
 pub(super) fn restart_all(evidence: Evidence<'_>) -> Option<&'static str> {
     let Some(exceptions) = &evidence.desired.change.exceptions else {
         return Some("the CA is not being rotated");
@@ -70,19 +68,14 @@ pub(super) fn restart_all(evidence: Evidence<'_>) -> Option<&'static str> {
 /// Several members may stop at once if they have lost their addresses, and none serves.
 pub(super) fn reconnect(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'static str> {
     let may_be_reachable = |node| {
-        let both = evidence
-            .observed
-            .host(node)
-            .zip(evidence.desired.change.former_places.get(node));
+        let both =
+            evidence.observed.host(node).zip(evidence.desired.change.former_places.get(node));
         both.is_none_or(|(host, former)| !host.lacks_address(former.listener.ip()))
     };
     if nodes.iter().any(may_be_reachable) {
         return Some("a member may still have its previous address");
     }
-    evidence
-        .healthy_with_old()
-        .next()
-        .map(|_| "a member is serving clients")
+    evidence.healthy_with_old().next().map(|_| "a member is serving clients")
 }
 
 /// A member must have quorum to lead, to provide a snapshot or to change the storage version.
@@ -91,7 +84,8 @@ pub(super) fn rely_on(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static
     (!is_healthy).then_some("the member that it relies on is not known to be healthy")
 }
 
-/// The ID of a node's voter, and of the member that responds on its host. They differ if ports were mixed up.
+/// The ID of a node's voter, and of the member that responds on its host. They differ if ports were
+/// mixed up.
 fn ids_of(evidence: Evidence<'_>, node: &NodeKey) -> BTreeSet<u64> {
     let listed = match evidence.standing(node) {
         Standing::Voter(member) => Some(member.id),
@@ -101,14 +95,12 @@ fn ids_of(evidence: Evidence<'_>, node: &NodeKey) -> BTreeSet<u64> {
     listed.into_iter().chain(responding).collect()
 }
 
-/// Whether a CA rotation is in progress and proceeds without all of these voters. They cannot be replaced before it ends.
+/// Whether a CA rotation is in progress and proceeds without all of these voters. They cannot be
+/// replaced before it ends.
 fn is_skipped_by_rotation(evidence: Evidence<'_>, voters: &BTreeSet<u64>) -> bool {
     let exceptions = evidence.desired.change.exceptions.as_ref();
     exceptions.is_some_and(|exceptions| {
-        let skipped = exceptions
-            .without
-            .iter()
-            .flat_map(|node| ids_of(evidence, node));
+        let skipped = exceptions.without.iter().flat_map(|node| ids_of(evidence, node));
         voters.is_subset(&skipped.collect())
     })
 }
@@ -120,14 +112,10 @@ fn incomplete_status(evidence: Evidence<'_>) -> Option<&'static str> {
 }
 
 fn inconsistency(evidence: Evidence<'_>) -> Option<&'static str> {
-    let mut views = evidence
-        .healthy_with_old()
-        .map(|etcd| (etcd.cluster_id, etcd.leader_id));
+    let mut views = evidence.healthy_with_old().map(|etcd| (etcd.cluster_id, etcd.leader_id));
     let first = views.next();
     if views.any(|view| Some(view) != first) {
         return Some("the members do not agree on one cluster and one leader");
     }
-    evidence
-        .has_corrupt_alarm()
-        .then_some("a member reports corrupt data")
+    evidence.has_corrupt_alarm().then_some("a member reports corrupt data")
 }

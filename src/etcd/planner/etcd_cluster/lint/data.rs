@@ -32,14 +32,11 @@ pub(super) fn compact(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static
 }
 
 pub(super) fn disarm(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
-    evidence
-        .observed
-        .member(node)
-        .is_none()
-        .then_some("its member does not respond")
+    evidence.observed.member(node).is_none().then_some("its member does not respond")
 }
 
-/// A member is corrupt if a quorum agrees on other data. A learner reports no hash, and holds no acknowledged write alone.
+/// A member is corrupt if a quorum agrees on other data. A learner reports no hash, and holds no
+/// acknowledged write alone.
 pub(super) fn remove_corrupt(
     evidence: Evidence<'_>,
     node: &NodeKey,
@@ -52,9 +49,7 @@ pub(super) fn remove_corrupt(
     let is_wiped = observed.host(node).is_some() && !observed.has_data(desired, node);
     let is_justified = evidence.has_corrupt_alarm()
         && agreeing_quorum(evidence).is_some_and(|sound| !sound.contains(&id))
-        && evidence
-            .entry(id)
-            .is_some_and(|member| member.is_learner || is_compared || is_wiped);
+        && evidence.entry(id).is_some_and(|member| member.is_learner || is_compared || is_wiped);
     (!is_justified).then_some("the members' hashes do not justify it")
 }
 
@@ -75,7 +70,5 @@ fn agreeing_quorum(evidence: Evidence<'_>) -> Option<BTreeSet<u64>> {
             group.or_default().insert(etcd.member_id);
         }
     }
-    groups
-        .into_values()
-        .find(|group| evidence.quorum().is_met_by(group.len()))
+    groups.into_values().find(|group| evidence.quorum().is_met_by(group.len()))
 }

@@ -76,7 +76,8 @@ impl<'a> Evidence<'a> {
         responses.filter(move |etcd| has_quorum(etcd) && self.entry(etcd.member_id).is_some())
     }
 
-    /// The IDs of the listed voters that are known to have quorum, including former and old members.
+    /// The IDs of the listed voters that are known to have quorum, including former and old
+    /// members.
     pub(super) fn serving_voters(self) -> BTreeSet<u64> {
         let hosts = &self.observed.hosts;
         let local = hosts.keys().filter_map(|key| self.observed.member(key));

@@ -5,7 +5,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// A member must be known to be out of the member list before it is stopped for good or its data is moved.
+/// A member must be known to be out of the member list before it is stopped for good or its data is
+/// moved.
 pub(super) fn discard(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
     (evidence.standing(node) != Standing::Absent).then_some("its member may be in the list")
 }
@@ -17,10 +18,7 @@ pub(super) fn add_learner(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'st
 }
 
 pub(super) fn promote(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
-    evidence
-        .entry(id)
-        .is_none()
-        .then_some("its member is not in the list")
+    evidence.entry(id).is_none().then_some("its member is not in the list")
 }
 
 /// Some releases clear the learner flag when a peer URL is updated.

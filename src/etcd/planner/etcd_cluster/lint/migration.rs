@@ -9,7 +9,8 @@ use crate::etcd_cluster::{
     state::inputs::membership::Standing,
 };
 
-/// An old member may be removed once the user has confirmed it, and the new members could serve alone.
+/// An old member may be removed once the user has confirmed it, and the new members could serve
+/// alone.
 pub(super) fn remove_old(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
     let (desired, own) = (evidence.desired, own_members(evidence));
     let serving = (&evidence.serving_voters() & &own).len();

@@ -7,11 +7,7 @@ pub(super) fn is_part_of(operation: Operation, step: &Step) -> bool {
         Step::Compact { .. } => operation == Operation::Compact,
         Step::Defragment { .. } => operation == Operation::Defragment,
         Step::IssueCertificate { .. } => operation == Operation::ReissueCertificates,
-        Step::RestartMember {
-            user: None,
-            version: None,
-            ..
-        } => operation == Operation::Restart,
+        Step::RestartMember { user: None, version: None, .. } => operation == Operation::Restart,
         Step::MoveLeader { .. } | Step::AwaitHealthy { .. } => {
             matches!(operation, Operation::Defragment | Operation::Restart)
         }

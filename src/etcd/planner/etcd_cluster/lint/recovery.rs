@@ -22,8 +22,7 @@ pub(super) fn restore_at_creation(
 /// The restore marks on all hosts.
 fn marks(desired: &Desired, observed: &Observed) -> Vec<Restored> {
     let keys = desired.nodes.keys();
-    keys.filter_map(|key| observed.manifest(key)?.restored)
-        .collect()
+    keys.filter_map(|key| observed.manifest(key)?.restored).collect()
 }
 
 /// The rule that replacing the data of `nodes` would break.
@@ -42,27 +41,20 @@ pub(super) fn restore_in_place(
     let marks = marks(desired, observed);
     let is_applied = |mark: &Restored| mark.is_done && mark.trigger == restore.trigger;
     let is_restored = |key: &NodeKey| {
-        let mark = observed
-            .manifest(key)
-            .and_then(|manifest| manifest.restored);
+        let mark = observed.manifest(key).and_then(|manifest| manifest.restored);
         mark.is_some_and(|mark| is_applied(&mark))
     };
     let is_finished = (desired.change.is_restore_applied || marks.iter().any(is_applied))
         && marks.iter().all(|mark| mark.is_done);
-    let (reachable, unreachable): (Vec<&NodeKey>, Vec<&NodeKey>) = desired
-        .nodes
-        .keys()
-        .partition(|key| observed.host(key).is_some());
+    let (reachable, unreachable): (Vec<&NodeKey>, Vec<&NodeKey>) =
+        desired.nodes.keys().partition(|key| observed.host(key).is_some());
     if is_finished || nodes.iter().any(is_restored) {
         Some("this trigger was applied already")
     } else if !unreachable.iter().all(|key| restore.is_lost(key)) {
         Some("a member that cannot be stopped may keep serving its old data")
     } else if reachable.len() < Quorum::of(desired.nodes.len()).size() {
         Some("the restored members would have no quorum")
-    } else if !reachable
-        .iter()
-        .all(|key| nodes.contains(key) || is_restored(key))
-    {
+    } else if !reachable.iter().all(|key| nodes.contains(key) || is_restored(key)) {
         Some("a member would keep its old data")
     } else {
         None
@@ -91,9 +83,7 @@ pub(super) fn force_new_cluster(
     let others = desired.nodes.keys().filter(may_return).count();
     let largest = desired.nodes.len() + desired.change.former.len();
     // After an interrupted attempt the member may be a quorum by itself.
-    let has_quorum = observed
-        .members()
-        .is_some_and(|members| members.len() > 1 || !is_resumed);
+    let has_quorum = observed.members().is_some_and(|members| members.len() > 1 || !is_resumed);
     if !observed.has_data(desired, node) {
         Some("it is not known to have data")
     } else if marks.iter().any(|mark| mark.is_done) {

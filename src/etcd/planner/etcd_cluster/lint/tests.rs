@@ -18,10 +18,7 @@ fn violations(change: impl Fn(&mut Observed), steps: Vec<Step>) -> Vec<String> {
     let desired = desired(3);
     let mut observed = observed(&desired);
     change(&mut observed);
-    let plan = Plan {
-        steps,
-        ..Plan::default()
-    };
+    let plan = Plan { steps, ..Plan::default() };
     let found = lint(&desired, &observed, &plan);
     found.into_iter().map(|violation| violation.0).collect()
 }
@@ -31,27 +28,15 @@ fn rule(desired: &Desired, observed: &Observed, step: &Step) -> Option<&'static 
 }
 
 fn restart() -> Step {
-    Step::RestartMember {
-        node: key("1"),
-        tolerance: Some(0),
-        user: None,
-        version: None,
-    }
+    Step::RestartMember { node: key("1"), tolerance: Some(0), user: None, version: None }
 }
 
 fn promote(member_id: u64) -> Step {
-    Step::PromoteLearner {
-        node: key("2"),
-        member_id,
-    }
+    Step::PromoteLearner { node: key("2"), member_id }
 }
 
 fn remove(member_id: u64) -> Step {
-    Step::RemoveMember {
-        why: Removal::Lost,
-        node: key("2"),
-        member_id,
-    }
+    Step::RemoveMember { why: Removal::Lost, node: key("2"), member_id }
 }
 
 #[test]
@@ -71,16 +56,12 @@ fn no_member_is_disrupted_without_quorum() {
         );
         assert_eq!(unsafe_now.len(), 1, "{unsafe_now:?}");
     }
-    let to = Step::MoveLeader {
-        node: key("1"),
-        to: key("3"),
-    };
+    let to = Step::MoveLeader { node: key("1"), to: key("3") };
     let lost = violations(|observed| lose(observed, "3"), vec![to]);
     assert_eq!(
         lost,
-        [
-            "move leadership from node 1 to node 3: the member that it relies on is not known to be healthy"
-        ]
+        ["move leadership from node 1 to node 3: the member that it relies on is not known to be \
+          healthy"]
     );
 }
 
@@ -94,10 +75,7 @@ fn data_of_a_possibly_listed_member_is_not_moved() {
         let listed = violations(|_| {}, vec![step.clone()]);
         assert_eq!(listed, [format!("{step}: its member may be in the list")]);
         assert_eq!(violations(without_quorum, vec![step.clone()]), listed);
-        assert_eq!(
-            violations(|observed| unlist(observed, "2"), vec![step]),
-            [""; 0]
-        );
+        assert_eq!(violations(|observed| unlist(observed, "2"), vec![step]), [""; 0]);
     }
 }
 
@@ -129,9 +107,7 @@ fn member_ids_must_be_in_the_member_list() {
 
 #[test]
 fn a_voter_without_data_is_not_started() {
-    let start = Step::StartMembers {
-        nodes: vec![key("1"), key("2")],
-    };
+    let start = Step::StartMembers { nodes: vec![key("1"), key("2")] };
     let lost = |observed: &mut Observed| lose_data(&desired(3), observed, "2");
     assert_eq!(
         violations(lost, vec![start]),
@@ -149,13 +125,13 @@ fn a_cluster_is_not_disrupted_during_creation() {
     let found = violations(new, vec![restart()]);
     assert_eq!(
         found,
-        [
-            "restart node 1; 0 further failures tolerated meanwhile: the cluster has never had quorum"
-        ]
+        ["restart node 1; 0 further failures tolerated meanwhile: the cluster has never had \
+          quorum"]
     );
 }
 
-/// The rule that `step` breaks in a cluster of three that is to be restored `from` a source, if one is given.
+/// The rule that `step` breaks in a cluster of three that is to be restored `from` a source, if one
+/// is given.
 fn restore_violation(
     from: Option<(&str, &[&str])>,
     change: impl Fn(&mut Desired, &mut Observed),
@@ -243,8 +219,8 @@ fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
     );
 }
 
-/// Every cluster of up to five nodes in which each member is healthy, down, a learner, or removed but still responding.
-/// Node 1 is a voter.
+/// Every cluster of up to five nodes in which each member is healthy, down, a learner, or removed
+/// but still responding. Node 1 is a voter.
 fn small_clusters() -> Vec<(Desired, Observed)> {
     let cluster = |size: usize, mut digits: usize| {
         let desired = desired(size);
@@ -273,11 +249,7 @@ fn small_clusters() -> Vec<(Desired, Observed)> {
 }
 
 fn remove_first() -> Step {
-    Step::RemoveMember {
-        why: Removal::Lost,
-        node: key("1"),
-        member_id: id(&key("1")),
-    }
+    Step::RemoveMember { why: Removal::Lost, node: key("1"), member_id: id(&key("1")) }
 }
 
 /// A wrong rule in `state/safety.rs` fails this test, and so does one in the linter.
@@ -286,10 +258,8 @@ fn the_planner_and_the_linter_allow_the_same_disruptions() {
     let (node, mut verdicts) = (key("1"), std::collections::BTreeSet::new());
     for (index, (desired, observed)) in small_clusters().iter().enumerate() {
         let state = ClusterState::new(desired, observed);
-        let planner = [
-            may_disrupt(&state, &node).is_ok(),
-            may_leave(&state, &node, id(&node)).is_ok(),
-        ];
+        let planner =
+            [may_disrupt(&state, &node).is_ok(), may_leave(&state, &node, id(&node)).is_ok()];
         let linter =
             [restart(), remove_first()].map(|step| rule(desired, observed, &step).is_none());
         assert_eq!(planner, linter, "cluster {index}: {:?}", observed.members());
@@ -305,9 +275,7 @@ fn plausible_but_wrong_rules_are_caught() {
         state.nodes().filter(|key| counts(key)).count()
     }
     let wrong: [(&str, Rule); 4] = [
-        ("counts the disrupted member", |state| {
-            state.quorum().is_met_by(state.voters().healthy())
-        }),
+        ("counts the disrupted member", |state| state.quorum().is_met_by(state.voters().healthy())),
         ("takes half for a quorum", |state| {
             state.is_healthy(&key("1"))
                 && (state.voters().healthy() - 1) * 2 >= state.quorum().voters()
@@ -315,9 +283,7 @@ fn plausible_but_wrong_rules_are_caught() {
         ("counts learners", |state| {
             let learns = |node: &NodeKey| state.member(node).is_some_and(|etcd| etcd.is_learner);
             state.is_healthy(&key("1"))
-                && state
-                    .quorum()
-                    .is_met_by(state.voters().healthy() - 1 + count(state, learns))
+                && state.quorum().is_met_by(state.voters().healthy() - 1 + count(state, learns))
         }),
         ("counts removed members", |state| {
             let serves = |node: &NodeKey| *node != key("1") && state.is_healthy(node);
@@ -355,10 +321,7 @@ fn the_linter_imports_no_rule_of_the_planner() {
         "ClusterState",
         "allows_disruption",
     ] {
-        assert!(
-            sources.iter().all(|source| !source.contains(name)),
-            "{name}"
-        );
+        assert!(sources.iter().all(|source| !source.contains(name)), "{name}");
     }
 }
 
@@ -368,50 +331,30 @@ fn an_outage_needs_a_rotation_and_must_be_stated() {
     lose(&mut facts, "3");
     let rotating = |skipped: &str| {
         desired(3).with(|next| {
-            next.change.exceptions = Some(QuorumExceptions {
-                without: [key(skipped)].into(),
-                is_together: false,
-            });
+            next.change.exceptions =
+                Some(QuorumExceptions { without: [key(skipped)].into(), is_together: false });
         })
     };
     let outage = restart().with_tolerance(None);
     assert_eq!(rule(&rotating("3"), &facts, &outage), None);
-    for (desired, step) in [
-        (desired(3), &outage),
-        (rotating("2"), &outage),
-        (rotating("3"), &restart()),
-    ] {
+    for (desired, step) in
+        [(desired(3), &outage), (rotating("2"), &outage), (rotating("3"), &restart())]
+    {
         assert_eq!(
             rule(&desired, &facts, step),
             Some("the other voters are not known to be a quorum")
         );
     }
-    let all = Step::RestartTogether {
-        nodes: vec![key("1"), key("2")],
-    };
-    assert_eq!(
-        rule(&rotating("3"), &facts, &all),
-        Some("a quorum is serving clients")
-    );
+    let all = Step::RestartTogether { nodes: vec![key("1"), key("2")] };
+    assert_eq!(rule(&rotating("3"), &facts, &all), Some("a quorum is serving clients"));
     etcd_mut(&mut facts, "2").linearizable = false;
-    assert_eq!(
-        rule(&rotating("3"), &facts, &all),
-        Some("a member is serving clients")
-    );
+    assert_eq!(rule(&rotating("3"), &facts, &all), Some("a member is serving clients"));
     let mut together = rotating("3");
-    together
-        .change
-        .exceptions
-        .as_mut()
-        .expect("exceptions")
-        .is_together = true;
+    together.change.exceptions.as_mut().expect("exceptions").is_together = true;
     assert_eq!(rule(&together, &facts, &all), None);
     without_quorum(&mut facts);
     assert_eq!(rule(&rotating("3"), &facts, &all), None);
-    assert_eq!(
-        rule(&desired(3), &facts, &all),
-        Some("the CA is not being rotated")
-    );
+    assert_eq!(rule(&desired(3), &facts, &all), Some("the CA is not being rotated"));
 }
 
 #[test]
@@ -425,11 +368,8 @@ fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
         }
         rule(&desired(3), &facts, step).is_none()
     };
-    let remove = Step::RemoveMember {
-        why: Removal::Corrupt,
-        node: key("3"),
-        member_id: id(&key("3")),
-    };
+    let remove =
+        Step::RemoveMember { why: Removal::Corrupt, node: key("3"), member_id: id(&key("3")) };
     let disarm = Step::DisarmCorrupt { node: key("1") };
     for (hashes, expected) in [
         (["a", "a", "b"], [true, false]),
@@ -438,10 +378,6 @@ fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
         (["a", "b", "c"], [false, false]),
         (["a", "a", ""], [false, false]),
     ] {
-        assert_eq!(
-            [&remove, &disarm].map(|step| passes(hashes, step)),
-            expected,
-            "{hashes:?}"
-        );
+        assert_eq!([&remove, &disarm].map(|step| passes(hashes, step)), expected, "{hashes:?}");
     }
 }

@@ -25,11 +25,7 @@ pub(crate) enum Ca {
 impl Ca {
     /// The CA that a cluster is leaving is never asked to sign, because it may be lost.
     pub(crate) fn of(desired: &Desired) -> Self {
-        if desired.is_leaving_its_ca() {
-            Self::Unavailable
-        } else {
-            Self::Available
-        }
+        if desired.is_leaving_its_ca() { Self::Unavailable } else { Self::Available }
     }
 }
 
@@ -52,12 +48,7 @@ pub(crate) struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     pub(crate) fn new(state: ClusterState<'a>, ca: Ca) -> Self {
-        Self {
-            plan: Plan::default(),
-            findings: find(&state, ca),
-            state,
-            ca,
-        }
+        Self { plan: Plan::default(), findings: find(&state, ca), state, ca }
     }
 
     /// The state that is expected after all steps so far.
@@ -106,11 +97,7 @@ impl<'a> Draft<'a> {
     pub(crate) fn stop_if(&mut self, blockers: impl IntoIterator<Item = Blocker>) -> Flow {
         let before = self.plan.blocked.len();
         self.plan.blocked.extend(blockers);
-        if self.plan.blocked.len() > before {
-            Flow::Stop
-        } else {
-            Flow::Continue
-        }
+        if self.plan.blocked.len() > before { Flow::Stop } else { Flow::Continue }
     }
 
     /// Derives the findings again, from the state after the steps so far.

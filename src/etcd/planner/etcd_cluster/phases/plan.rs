@@ -47,9 +47,7 @@ pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan 
 
 /// The stages of the first transition in the table that applies to a change.
 pub(crate) fn stages(desired: &Desired) -> Stages {
-    let transition = TRANSITIONS
-        .iter()
-        .find(|transition| (transition.applies)(desired));
+    let transition = TRANSITIONS.iter().find(|transition| (transition.applies)(desired));
     let first = transition.map(|transition| Stage::decide(transition.stages, desired));
     first.into_iter().collect()
 }

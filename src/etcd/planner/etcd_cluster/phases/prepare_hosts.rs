@@ -27,14 +27,9 @@ use crate::{
 
 /// Drops findings whose repair could not help.
 pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let idle: Vec<&NodeKey> = state
-        .nodes()
-        .filter(|key| is_empty_without_quorum(state, key))
-        .collect();
-    let moving: Vec<&NodeKey> = state
-        .nodes()
-        .filter(|key| replaces_start(state, key))
-        .collect();
+    let idle: Vec<&NodeKey> =
+        state.nodes().filter(|key| is_empty_without_quorum(state, key)).collect();
+    let moving: Vec<&NodeKey> = state.nodes().filter(|key| replaces_start(state, key)).collect();
     plan.retain_findings(|key, remedy| match remedy {
         Remedy::Rejoin => true,
         Remedy::Start | Remedy::Await if moving.contains(&key) => false,
@@ -42,8 +37,9 @@ pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>
     });
 }
 
-/// In a CA rotation, keeps the peer certificates of the former CA while a member needs a restart. Until then that member
-/// may trust only the former CA, and would reject its peers at the next reconnect.
+/// In a CA rotation, keeps the peer certificates of the former CA while a member needs a restart.
+/// Until then that member may trust only the former CA, and would reject its peers at the next
+/// reconnect.
 pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     if state.desired.is_reissuing() && findings.nodes().any(|key| findings.needs_restart(key)) {
@@ -61,7 +57,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         if !(state.is_bootstrapped() && defers_certificates(state, findings, key)) {
             issue_certificates(key, &Role::ALL, plan);
         } else if !state.is_healthy(key) {
-            // The member may be unresponsive because these are missing, and its peers never see them.
+            // The member may be unresponsive because these are missing, and its peers never see
+            // them.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
             // It cannot start without a peer certificate. The new one also has its previous names.
             if !has_certificate(state, key, Role::Peer, Fitness::Loadable) {
@@ -74,20 +71,19 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// Installs what hosts lack for a restore. The restore starts all members, so no restart is recorded as pending.
+/// Installs what hosts lack for a restore. The restore starts all members, so no restart is
+/// recorded as pending.
 pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     for key in findings.nodes() {
         install(state, key, plan);
         issue_certificates(key, &Role::ALL, plan);
-        // The restore writes them after it has moved the data aside. If it fails before, that data needs its old version.
+        // The restore writes them after it has moved the data aside. If it fails before, that data
+        // needs its old version.
         let keeps_version =
             state.desired.gets_backup() && state.has_data(key) && state.runs_other_version(key);
         if findings.has(key, Remedy::Write) && !keeps_version {
-            plan.push(Step::WriteFiles {
-                node: key.clone(),
-                requires_restart: false,
-            });
+            plan.push(Step::WriteFiles { node: key.clone(), requires_restart: false });
         }
     }
 }
@@ -124,10 +120,7 @@ fn install(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
 fn issue_certificates(key: &NodeKey, roles: &[Role], plan: &mut Draft<'_>) {
     for &role in roles {
         if plan.findings().has(key, Remedy::Issue(role)) {
-            plan.push_once(Step::IssueCertificate {
-                node: key.clone(),
-                role,
-            });
+            plan.push_once(Step::IssueCertificate { node: key.clone(), role });
         }
     }
 }
@@ -136,10 +129,7 @@ fn write_files(key: &NodeKey, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let requires_restart = findings.has(key, Remedy::WriteAndRestart);
     if requires_restart || findings.has(key, Remedy::Write) {
-        plan.push(Step::WriteFiles {
-            node: key.clone(),
-            requires_restart,
-        });
+        plan.push(Step::WriteFiles { node: key.clone(), requires_restart });
     }
     if findings.has(key, Remedy::Enable) {
         plan.push(Step::EnableUnits { node: key.clone() });
@@ -154,8 +144,8 @@ fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &
         && !stranded(state).contains(&key)
 }
 
-/// Whether files are written only right before the restart that tests them. An option that etcd rejects must stop one
-/// member, rather than break another one at its next restart.
+/// Whether files are written only right before the restart that tests them. An option that etcd
+/// rejects must stop one member, rather than break another one at its next restart.
 fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
     let desired = state.desired;
     if restart_all::is_needed(state) {
@@ -183,7 +173,8 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     });
     // A member that is not serving and has broken files has nothing to lose.
     let is_broken = finding.drift.is_some() && !state.is_healthy(key);
-    // The only stopped member starts with the new files, because the old ones may be why it stopped.
+    // The only stopped member starts with the new files, because the old ones may be why it
+    // stopped.
 
     let is_down = !state.is_up(key) && may_disrupt_now(state, key).is_ok();
     !is_proven && !is_broken && !is_down && !has_ownership_mismatch(state, key)

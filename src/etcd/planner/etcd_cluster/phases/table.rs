@@ -22,20 +22,22 @@ use crate::etcd_cluster::phases::{
 /// A change that moves several nodes to other machines is applied as one update for each node.
 pub(crate) const SPLIT: Split = move_nodes::SPLIT;
 
-/// An update follows the first transition that applies. Each walks [`PHASES`] once for every configuration on its way.
+/// An update follows the first transition that applies. Each walks [`PHASES`] once for every
+/// configuration on its way.
 #[rustfmt::skip]
 pub(crate) const TRANSITIONS: &[Transition] = &[
     operation::TRANSITION,            // an action: walks `OPERATION` instead
-    rotate_ca::TRANSITION,            // trust both CAs, reissue all certificates, trust only the new CA
-    migrate_certificates::TRANSITION, // after a takeover: present the CA's certificates, then accept only those
+    rotate_ca::TRANSITION,            // trust both CAs, reissue certificates, trust only the new CA
+    migrate_certificates::TRANSITION, // after a takeover: present, then require, our certificates
     reconfigure::TRANSITION,          // one version hop after the other
 ];
 
 /// The phases that bring a cluster to one configuration.
 ///
-/// Each phase appends its steps to the plan, and sees the state that the steps before it lead to. The preview lists all
-/// steps. An apply runs only the first wave, observes the cluster, and walks the table again, so a phase runs only when
-/// the phases above it have nothing left to do. A gate can also keep the phases below it out of the plan.
+/// Each phase appends its steps to the plan, and sees the state that the steps before it lead to.
+/// The preview lists all steps. An apply runs only the first wave, observes the cluster, and walks
+/// the table again, so a phase runs only when the phases above it have nothing left to do. A gate
+/// can also keep the phases below it out of the plan.
 #[rustfmt::skip]
 pub(crate) const PHASES: &[Phase] = &[
     // A destroy during a migration only takes the new members out of the member list.
@@ -47,7 +49,8 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Gate(When::Always,    take_over::plan),
     Phase::Gate(When::Creation,  verify_hosts::require_all),
 
-    // Disaster recovery. A restore replaces the data of all sides, so a split brain does not block it.
+    // Disaster recovery. A restore replaces the data of all sides, so a split brain does not block
+    // it.
     Phase::Gate(When::Existing,  check_ports::plan),
     Phase::Gate(When::Existing,  restore::in_place),
     Phase::Gate(When::Existing,  detect_split_brain::plan),
@@ -74,10 +77,12 @@ pub(crate) const PHASES: &[Phase] = &[
 
     // Only in a CA rotation, when the old certificates allow no quorum.
     Phase::Gate(When::Existing, restart_all::plan),
-    // Only when so many machines have lost their addresses that no quorum can change the member list.
+    // Only when so many machines have lost their addresses that no quorum can change the member
+    // list.
     Phase::Gate(When::Existing, reconnect::plan),
 
-    // Dead members count against the quorum, so they leave first. If they cannot, only `REPAIRS` follow.
+    // Dead members count against the quorum, so they leave first. If they cannot, only `REPAIRS`
+    // follow.
     Phase::Gate(When::Existing,  remove_members::dead),
 
     // The snapshot for a rollback is taken before the first member runs another version.
@@ -131,5 +136,6 @@ pub(crate) const OPERATION: &[Phase] = &[
     Phase::Steps(When::Existing, compact::plan),
 ];
 
-/// What is undone when a walk of the phases fails, in order. Everything else stays for the next apply to complete.
+/// What is undone when a walk of the phases fails, in order. Everything else stays for the next
+/// apply to complete.
 pub(crate) const ROLLBACKS: &[Rollback] = &[roll_back::join, roll_back::version];

@@ -46,8 +46,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return Flow::Stop;
     }
     let Plan { steps, blocked } = prepare(state);
-    // All members are prepared before the first one is stopped. The plan must also announce the restarts, which follow
-    // in a later wave.
+    // All members are prepared before the first one is stopped. The plan must also announce the
+    // restarts, which follow in a later wave.
     let is_found = state.nodes().all(|key| state.manifest(key).is_some());
     let is_prepared = steps.is_empty() || (is_started && is_found);
     plan.extend(steps);
@@ -71,14 +71,12 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
         let node = || key.clone();
         if state.manifest(key).is_none() {
             match Origin::find(state.desired, key, host) {
-                Ok(Origin { unit, .. }) => plan
-                    .steps
-                    .push(Step::KeepCertificates { node: node(), unit }),
+                Ok(Origin { unit, .. }) => {
+                    plan.steps.push(Step::KeepCertificates { node: node(), unit })
+                }
                 Err(Problem { cause: why, .. }) => {
-                    plan.blocked.push(Blocker::CannotAdopt {
-                        node: Location::of(state.desired, key),
-                        why,
-                    });
+                    plan.blocked
+                        .push(Blocker::CannotAdopt { node: Location::of(state.desired, key), why });
                 }
             }
         }
@@ -90,31 +88,24 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
         }
         if lacks_binaries(state.desired, host) {
             let version = state.desired.version.to_string();
-            plan.steps.push(Step::InstallBinaries {
-                node: node(),
-                version,
-            });
+            plan.steps.push(Step::InstallBinaries { node: node(), version });
         }
     }
     plan
 }
 
-/// Takes over one member at a time, the leader last. Each must be healthy before the next one is stopped.
+/// Takes over one member at a time, the leader last. Each must be healthy before the next one is
+/// stopped.
 fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if repair_taken_over(state, plan) == Flow::Stop {
         return;
     }
-    let mut left: Vec<_> = state
-        .nodes()
-        .filter_map(|key| Some((key, state.origin(key)?)))
-        .collect();
+    let mut left: Vec<_> =
+        state.nodes().filter_map(|key| Some((key, state.origin(key)?))).collect();
     left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
     for (key, origin) in left {
         if let Err(reason) = may_disrupt(plan.state(), key) {
-            plan.block(Blocker::UnsafeTakeover {
-                node: Location::of(state.desired, key),
-                reason,
-            });
+            plan.block(Blocker::UnsafeTakeover { node: Location::of(state.desired, key), reason });
             continue;
         }
         plan.extend(move_leader_first(state, key));
@@ -123,15 +114,15 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             unit: origin.unit,
             tolerance: tolerance(state.desired),
         });
-        plan.push(Step::AwaitHealthy {
-            nodes: vec![key.clone()],
-        });
+        plan.push(Step::AwaitHealthy { nodes: vec![key.clone()] });
     }
 }
 
-/// Repairs unhealthy members that were already taken over, because the phases below the gate do not run yet.
+/// Repairs unhealthy members that were already taken over, because the phases below the gate do not
+/// run yet.
 ///
-/// `start_members::plan` waits only for members with a finding. Here, every one that neither restarts nor rejoins is awaited.
+/// `start_members::plan` waits only for members with a finding. Here, every one that neither
+/// restarts nor rejoins is awaited.
 fn repair_taken_over(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let mut unhealthy: Vec<NodeKey> = state
         .nodes()

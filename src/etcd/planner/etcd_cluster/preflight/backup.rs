@@ -23,13 +23,20 @@ const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
 /// Refuses a pending in-place restore if the cluster's etcd version cannot perform it with any
 /// backup.
 pub(crate) fn too_old(desired: &Desired) -> Option<Problem> {
-    (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| Problem::refusal(format!(
-            "etcdutl {} does not have --bump-revision, which a restore needs (added in {FIRST_WITH_BUMP})",
-            desired.version
-        ), format!("Set version = \"{}\".", version::default_version())))
+    (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| {
+        Problem::refusal(
+            format!(
+                "etcdutl {} does not have --bump-revision, which a restore needs (added in \
+                 {FIRST_WITH_BUMP})",
+                desired.version
+            ),
+            format!("Set version = \"{}\".", version::default_version()),
+        )
+    })
 }
 
-/// Refuses a backup that the configured version cannot restore, or the first version on the way to it.
+/// Refuses a backup that the configured version cannot restore, or the first version on the way to
+/// it.
 pub(crate) fn check_on_version_path(
     state: &ClusterState<'_>,
     backup: &backup::Manifest,
@@ -73,10 +80,7 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Problem> {
         "The restore would run before the upgrade. Upgrade in one apply, and restore in the next."
             .to_owned()
     } else {
-        format!(
-            "Set version to a {}.{} release or later.",
-            written.major, written.minor
-        )
+        format!("Set version to a {}.{} release or later.", written.major, written.minor)
     };
     (!reads(running)).then(|| {
         Problem::refusal(

@@ -41,10 +41,6 @@ mod tests {
         );
         assert_eq!(problems.0, []);
         check(&desired(3), &company, &mut problems);
-        assert!(
-            problems.0[0]
-                .detail()
-                .contains("127.0.0.1, ::1, etcd-k8s-1,")
-        );
+        assert!(problems.0[0].detail().contains("127.0.0.1, ::1, etcd-k8s-1,"));
     }
 }

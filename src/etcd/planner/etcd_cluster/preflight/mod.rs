@@ -95,10 +95,7 @@ const CHECKS: &[Row<Find>] = &[
     }),
     row(PLANS, |view, _, problems| {
         certificate_names::check(&view.desired, &view.answers.authorities, problems);
-        check_token_files(
-            &ClusterState::new(&view.desired, &view.answers.access),
-            problems,
-        );
+        check_token_files(&ClusterState::new(&view.desired, &view.answers.access), problems);
     }),
     row(&[Stage::PlanChange], |view, state, problems| {
         if let Some(before) = &view.before {
@@ -116,43 +113,33 @@ const CHECKS: &[Row<Find>] = &[
             }
         }
     }),
-    row(
-        &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange],
-        |view, state, problems| {
-            let backup = view
-                .answers
-                .backup
-                .as_ref()
-                .and_then(|(_, manifest)| manifest.as_ref());
-            let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
-            if let Some(previous) =
-                previous.filter(|previous| **previous > view.desired.quota_bytes())
-            {
-                let detail = format!(
-                    "This cluster would have a smaller quota.\nHint: Set quota_backend_bytes = \
-                     {previous} to keep the previous one."
-                );
-                problems.warning(
-                    attribute_of("quota-backend-bytes"),
-                    "The backed-up cluster had a larger quota",
-                    detail,
-                );
-            }
-            let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
-            if let Some(refusal) = refusal {
-                let Problem {
-                    cause: why, hint, ..
-                } = refusal;
-                problems
-                    .error(
-                        Config::RESTORE.member(RestoreConfig::FROM),
-                        "The backup cannot be restored",
-                        format!("The restore is refused because {why}. Nothing was changed."),
-                    )
-                    .hint(hint);
-            }
-        },
-    ),
+    row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], |view, state, problems| {
+        let backup = view.answers.backup.as_ref().and_then(|(_, manifest)| manifest.as_ref());
+        let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
+        if let Some(previous) = previous.filter(|previous| **previous > view.desired.quota_bytes())
+        {
+            let detail = format!(
+                "This cluster would have a smaller quota.\nHint: Set quota_backend_bytes = \
+                 {previous} to keep the previous one."
+            );
+            problems.warning(
+                attribute_of("quota-backend-bytes"),
+                "The backed-up cluster had a larger quota",
+                detail,
+            );
+        }
+        let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
+        if let Some(refusal) = refusal {
+            let Problem { cause: why, hint, .. } = refusal;
+            problems
+                .error(
+                    Config::RESTORE.member(RestoreConfig::FROM),
+                    "The backup cannot be restored",
+                    format!("The restore is refused because {why}. Nothing was changed."),
+                )
+                .hint(hint);
+        }
+    }),
     // Not at plan time, because the same apply may create the new machine. Recovery from quorum
     // loss has no working node to lose.
     row(&[Stage::Change], |view, _, problems| {
@@ -181,10 +168,7 @@ const CHECKS: &[Row<Find>] = &[
         }
     }),
     row(&[Stage::PlanChange], |view, _, problems| {
-        readdress::warn(
-            &ClusterState::new(&view.desired, &view.answers.places),
-            problems,
-        );
+        readdress::warn(&ClusterState::new(&view.desired, &view.answers.places), problems);
     }),
     row(&[Stage::Change], |_, state, problems| {
         readdress::refuse(state, problems);
@@ -216,7 +200,8 @@ const CHECKS: &[Row<Find>] = &[
             takeover::check_change(before, state, problems);
         }
     }),
-    // Only the hosts can tell whether the name is registered to an unfinished creation of this cluster.
+    // Only the hosts can tell whether the name is registered to an unfinished creation of this
+    // cluster.
     row(&[Stage::PlanCreation], |view, state, problems| {
         if state.hosts().next().is_some() {
             check_registration(view, state, problems);
@@ -250,21 +235,18 @@ const CHECKS: &[Row<Find>] = &[
             report_lost_ledger(&view.desired, key, problems);
         }
     }),
-    row(
-        &[Stage::Read, Stage::PlanChange, Stage::Change],
-        |view, state, problems| {
-            for key in orphaned(state) {
-                if !state.is_gone() && !view.joining.contains(key) {
-                    report_unmanaged_data(&view.desired, key, problems);
-                }
+    row(&[Stage::Read, Stage::PlanChange, Stage::Change], |view, state, problems| {
+        for key in orphaned(state) {
+            if !state.is_gone() && !view.joining.contains(key) {
+                report_unmanaged_data(&view.desired, key, problems);
             }
-        },
-    ),
+        }
+    }),
     row(&[Stage::Read, Stage::Change], |_, state, problems| {
         check_other_cluster(state, problems);
     }),
-    // A plan only rechecks machines if a host is new or its route changed. The refresh has checked the
-    // others.
+    // A plan only rechecks machines if a host is new or its route changed. The refresh has checked
+    // the others.
     row(&[Stage::PlanChange], |view, state, problems| {
         if view.connection_changed || !view.joining.is_empty() {
             check_machines(state, &view.known, problems);
@@ -287,37 +269,32 @@ const CHECKS: &[Row<Find>] = &[
     }),
     row(&[Stage::Change], |_, state, problems| {
         if is_ahead(state) {
-            problems.error(Config::ISSUER, "The cluster has an unfinished CA rotation", "Some members already trust only the new CA, and would reject certificates from \
-                 the configured one. Nothing was changed.").hint("Set issuer to the new CA again \
-                 and apply to finish the rotation. Then change it back. If a finished rotation has \
-                 skipped those members instead, recover the unreachable hosts and apply again.");
+            problems
+                .error(
+                    Config::ISSUER,
+                    "The cluster has an unfinished CA rotation",
+                    "Some members already trust only the new CA, and would reject certificates \
+                     from the configured one. Nothing was changed.",
+                )
+                .hint(
+                    "Set issuer to the new CA again and apply to finish the rotation. Then change \
+                     it back. If a finished rotation has skipped those members instead, recover \
+                     the unreachable hosts and apply again.",
+                );
         }
     }),
     row(
-        &[
-            Stage::PlanCreation,
-            Stage::Creation,
-            Stage::PlanChange,
-            Stage::Change,
-        ],
+        &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange, Stage::Change],
         |view, _, problems| {
             data_directories::admit(&with_answers(view, &view.answers.disks), problems);
         },
     ),
-    row(
-        &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
-        |_, state, problems| {
-            check_roots(state, problems);
-        },
-    ),
+    row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], |_, state, problems| {
+        check_roots(state, problems);
+    }),
     // Authentication may have been disabled since the plan.
     row(
-        &[
-            Stage::PlanCreation,
-            Stage::Creation,
-            Stage::PlanChange,
-            Stage::Change,
-        ],
+        &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange, Stage::Change],
         |view, state, problems| {
             password_only::check(view.before.as_ref(), state, problems);
         },
@@ -371,13 +348,20 @@ fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems)
 fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
     let (data, command) = (&paths.data, paths.move_aside_command());
-    problems.error(Path::NONE, format!(
-            "Cluster {}: unmanaged data in {data} on {host}",
-            desired.name
-        ), format!("{host} has no other files of the cluster, which happens when a host is reinstalled \
-             and keeps its data disk. The provider does not reuse data that it cannot verify. \
-             Nothing was changed.")).hint(format!("If the other members are healthy, move the data \
-             aside as root and apply. The member rejoins and replicates its data from them:\n  {command}"));
+    problems
+        .error(
+            Path::NONE,
+            format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
+            format!(
+                "{host} has no other files of the cluster, which happens when a host is \
+                 reinstalled and keeps its data disk. The provider does not reuse data that it \
+                 cannot verify. Nothing was changed."
+            ),
+        )
+        .hint(format!(
+            "If the other members are healthy, move the data aside as root and apply. The member \
+             rejoins and replicates its data from them:\n  {command}"
+        ));
 }
 
 /// Reports a host that runs a different cluster with the same name.
@@ -405,7 +389,7 @@ fn check_other_cluster(state: &ClusterState<'_>, problems: &mut Problems) {
             format!("Another cluster {} is on {host}", desired.name),
             format!(
                 "The cluster on the host has the ID {}, but the one in this state has the ID {}. \
-             Nothing was changed.",
+                 Nothing was changed.",
                 owner.id, desired.id
             ),
         )
@@ -428,17 +412,8 @@ mod tests {
 
     #[test]
     fn healthy_cluster_passes_at_every_stage() {
-        for stage in [
-            Stage::PlanChange,
-            Stage::Change,
-            Stage::Read,
-            Stage::Removal,
-        ] {
-            assert_eq!(
-                diagnostics(stage, |_| {}),
-                Vec::<String>::new(),
-                "{stage:?}"
-            );
+        for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
+            assert_eq!(diagnostics(stage, |_| {}), Vec::<String>::new(), "{stage:?}");
         }
     }
 
@@ -471,10 +446,7 @@ mod tests {
             host.machine_id = "another".to_owned();
         };
         for stage in [Stage::Change, Stage::Read] {
-            assert_eq!(
-                diagnostics(stage, other),
-                ["Another cluster k8s is on 10.0.1.12"]
-            );
+            assert_eq!(diagnostics(stage, other), ["Another cluster k8s is on 10.0.1.12"]);
         }
     }
 
@@ -483,10 +455,7 @@ mod tests {
         let forget = |view: &mut View, node: &str| {
             let host = host_mut(&mut view.observed, node);
             host.owner = None;
-            let data = view
-                .desired
-                .paths(&crate::etcd_cluster::fixture::key(node))
-                .data;
+            let data = view.desired.paths(&crate::etcd_cluster::fixture::key(node)).data;
             host.files.retain(|path, _| *path == data);
             let data = host.files.get_mut(&data).expect("data");
             (data.owner, data.populated) = (String::new(), true);
@@ -505,9 +474,6 @@ mod tests {
             unreachable(view);
             view.stores_settings_only = true;
         };
-        assert_eq!(
-            diagnostics(Stage::PlanChange, forgiving),
-            Vec::<String>::new()
-        );
+        assert_eq!(diagnostics(Stage::PlanChange, forgiving), Vec::<String>::new());
     }
 }

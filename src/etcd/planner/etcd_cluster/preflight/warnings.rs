@@ -56,13 +56,10 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
                         mebibytes(etcd.database_size_bytes),
                         mebibytes(desired.quota_bytes())
                     ),
-                    "When the database reaches the quota, etcd rejects writes and raises a NOSPACE \
-                 alarm.",
+                    "When the database reaches the quota, etcd rejects writes and raises a \
+                     NOSPACE alarm.",
                 )
-                .hint(
-                    "Compact and defragment the database, or increase \
-                 quota_backend_bytes.",
-                );
+                .hint("Compact and defragment the database, or increase quota_backend_bytes.");
         }
         let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
         let services = renewals.iter().map(|stem| format!("{stem}.service"));
@@ -91,8 +88,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
                         ),
                     )
                     .hint(format!(
-                        "If the failure persists, run \
-                         `journalctl -u {stem}` on {}.",
+                        "If the failure persists, run `journalctl -u {stem}` on {}.",
                         node.host
                     ));
             }
@@ -105,11 +101,10 @@ fn unmanaged_members(state: &ClusterState<'_>, what: &str, problems: &mut Proble
     for member in state.unknown_members() {
         if let Some(added) = as_added(state, member) {
             let summary = format!("{what}: an unfinished apply added {}", label(member));
-            let detail = "The next apply keeps the member if it is in nodes, and otherwise removes it from \
-                 the member list.";
+            let detail = "The next apply keeps the member if it is in nodes, and otherwise \
+                          removes it from the member list.";
             let hint = format!(
-                "If it is removed, clean up {} by running this there:\n  \
-                 {}",
+                "If it is removed, clean up {} by running this there:\n  {}",
                 added.host,
                 names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
             );
@@ -119,10 +114,7 @@ fn unmanaged_members(state: &ClusterState<'_>, what: &str, problems: &mut Proble
         problems
             .warning(
                 Path::NONE,
-                format!(
-                    "{what}: {} is in the member list but not in nodes",
-                    label(member)
-                ),
+                format!("{what}: {} is in the member list but not in nodes", label(member)),
                 format!(
                     "{}. The provider does not remove members that it did not add.",
                     if member.is_learner {
@@ -132,16 +124,13 @@ fn unmanaged_members(state: &ClusterState<'_>, what: &str, problems: &mut Proble
                     }
                 ),
             )
-            .hint(format!(
-                "If you do \
-                 not need it, run `etcdctl member remove {:x}`.",
-                member.id
-            ));
+            .hint(format!("If you do not need it, run `etcdctl member remove {:x}`.", member.id));
     }
 }
 
-/// Warns about members that run but do not respond. An apply only waits for them, because a restart could hurt one
-/// that is merely overloaded. Without a quorum, a starting member does not respond either.
+/// Warns about members that run but do not respond. An apply only waits for them, because a restart
+/// could hurt one that is merely overloaded. Without a quorum, a starting member does not respond
+/// either.
 fn hung(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     if state.members().is_none() {
         return;
@@ -152,18 +141,29 @@ fn hung(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             continue;
         }
         let unit = names::unit(&state.desired.name, key);
-        problems.warning(Path::NONE, format!("{what}: requests to the member on {} time out", node.host), "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
-                 an apply waits for it.").hint(format!("Check the load and `journalctl -u {unit}` on {}. If the member is \
-                 hung, run `systemctl restart {unit}` there.", node.host));
+        problems
+            .warning(
+                Path::NONE,
+                format!("{what}: requests to the member on {} time out", node.host),
+                "The member is still starting, is hung, or its host is overloaded. It does not \
+                 count as healthy, and an apply waits for it.",
+            )
+            .hint(format!(
+                "Check the load and `journalctl -u {unit}` on {}. If the member is hung, run \
+                 `systemctl restart {unit}` there.",
+                node.host
+            ));
     }
 }
 
-/// Warns that the cluster is down. A cluster whose creation is unfinished has had no quorum to lose.
+/// Warns that the cluster is down. A cluster whose creation is unfinished has had no quorum to
+/// lose.
 fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     if !state.is_bootstrapped() || unavailable(state) != Some(Unavailable::QuorumLost) {
         return;
     }
-    // Members that run but cannot be queried, for example for lack of a client certificate, prove nothing.
+    // Members that run but cannot be queried, for example for lack of a client certificate, prove
+    // nothing.
     let keys = || state.nodes();
     let may_run = |key: &&NodeKey| {
         let unit = state.unit(key);
@@ -188,9 +188,9 @@ fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
                 format!("No reachable member is healthy: {reasons}."),
             )
             .hint(
-                "The unreachable members may \
-                 still be serving behind a network partition. Confirm that they are down before \
-                 you follow \"Quorum is lost\" in the guide \"Disaster recovery\".",
+                "The unreachable members may still be serving behind a network partition. Confirm \
+                 that they are down before you follow \"Quorum is lost\" in the guide \"Disaster \
+                 recovery\".",
             );
         return;
     }
@@ -201,9 +201,8 @@ fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             format!("At the time of the refresh, it rejected writes: {reasons}."),
         )
         .hint(
-            "An apply starts \
-             stopped members on the hosts that it can reach. If most members are permanently \
-             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\".",
+            "An apply starts stopped members on the hosts that it can reach. If most members are \
+             permanently lost, see \"Quorum is lost\" in the guide \"Disaster recovery\".",
         );
 }
 
@@ -214,10 +213,7 @@ fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     let Some((first, why)) = without_ca.first() else {
         return;
     };
-    let nodes: Vec<String> = without_ca
-        .iter()
-        .map(|(key, _)| state.desired.label(key))
-        .collect();
+    let nodes: Vec<String> = without_ca.iter().map(|(key, _)| state.desired.label(key)).collect();
     let advice = ca_firewall_advice(state, first);
     let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));
     problems
@@ -231,8 +227,7 @@ fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             format!("Certificates on these hosts cannot be renewed automatically: {why}."),
         )
         .hint(format!(
-            "Check \
-             that step-ca is running and that its port is open to these hosts.{advice}"
+            "Check that step-ca is running and that its port is open to these hosts.{advice}"
         ));
 }
 
@@ -243,8 +238,9 @@ fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
         let who = alarm_source(state, id);
         let detail = match kind.as_str() {
             "NOSPACE" => {
-                "The database has reached its quota, and the cluster rejects all writes except deletions.\nHint: Apply. The apply \
-                 compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise \
+                "The database has reached its quota, and the cluster rejects all writes except \
+                 deletions.\nHint: Apply. The apply compacts the history if necessary, defragments \
+                 the members and disarms the alarm. If the alarm remains, raise \
                  quota_backend_bytes or delete keys, and apply again."
             }
             "CORRUPT" => {
@@ -255,11 +251,7 @@ fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             }
             _ => "Hint: Run `etcdctl alarm list` for details.",
         };
-        problems.warning(
-            Path::NONE,
-            format!("{what}: {who} raised the alarm {kind}"),
-            detail,
-        );
+        problems.warning(Path::NONE, format!("{what}: {who} raised the alarm {kind}"), detail);
     }
 }
 
@@ -352,11 +344,7 @@ mod tests {
                 Hint: Apply. The apply compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and apply again."#]],
         );
         let unmanaged = |observed: &mut Observed| {
-            let other = MemberFact {
-                id: 0xabc,
-                name: "other".to_owned(),
-                ..MemberFact::default()
-            };
+            let other = MemberFact { id: 0xabc, name: "other".to_owned(), ..MemberFact::default() };
             for key in ["1", "2", "3"] {
                 etcd_mut(observed, key).members.push(other.clone());
             }
@@ -413,10 +401,7 @@ mod tests {
     #[test]
     fn warns_about_a_failed_renewal() {
         let failed = |observed: &mut Observed| {
-            let unit = UnitFact {
-                active_state: "failed".to_owned(),
-                ..UnitFact::default()
-            };
+            let unit = UnitFact { active_state: "failed".to_owned(), ..UnitFact::default() };
             let name = "step-renew-k8s-peer.service".to_owned();
             host_mut(observed, "2").units.insert(name, unit);
         };

@@ -17,7 +17,8 @@ pub const CERTIFICATE_MODE: u32 = 0o644;
 /// The mode of a private key, which only the service user can read.
 pub const KEY_MODE: u32 = 0o400;
 
-/// The names that a certificate must contain. Renewal preserves them, so they must be correct when it is issued.
+/// The names that a certificate must contain. Renewal preserves them, so they must be correct when
+/// it is issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
     /// Common name: the role in the cluster, or an etcd user.
@@ -28,9 +29,9 @@ pub struct Subject {
     pub ip_addresses: Vec<String>,
 }
 
-/// The `allowed-hostname` for `role`. No other cluster under the same CA has this name, including an earlier cluster
-/// with the same `name`. etcd checks only the SANs (`VerifyHostname`), so the common name, which is the etcd user, can
-/// stay the same.
+/// The `allowed-hostname` for `role`. No other cluster under the same CA has this name, including
+/// an earlier cluster with the same `name`. etcd checks only the SANs (`VerifyHostname`), so the
+/// common name, which is the etcd user, can stay the same.
 pub fn admitted(desired: &Desired, role: Role) -> String {
     let name = common_name(&desired.name, role);
     let name = match &desired.certificate_scope {
@@ -40,7 +41,8 @@ pub fn admitted(desired: &Desired, role: Role) -> String {
     domain::below(name, desired.certificate_domain.as_deref())
 }
 
-/// The names for `role` of node `key`. `sources` are the source addresses of its host's peer connections.
+/// The names for `role` of node `key`. `sources` are the source addresses of its host's peer
+/// connections.
 pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String]) -> Subject {
     let node = &desired.nodes[key];
     let admin_user = desired.admin_user.clone().filter(|_| role == Role::Client);
@@ -49,8 +51,8 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     // Name constraints rarely permit these.
     let mut aliases = Vec::new();
     match role {
-        // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's routes choose that
-        // address, so it can differ from the listen address.
+        // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's
+        // routes choose that address, so it can differ from the listen address.
         Role::Peer => {
             sans.extend(sources.iter().cloned());
             sans.extend([node.address.to_string(), node.advertise.clone()]);
@@ -73,20 +75,11 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     if desired.certificate_domain.is_none() {
         sans.extend(aliases);
     }
-    if let Some(former) = desired
-        .change
-        .former_places
-        .get(key)
-        .filter(|_| role != Role::Client)
-    {
+    if let Some(former) = desired.change.former_places.get(key).filter(|_| role != Role::Client) {
         sans.extend(former.names.iter().cloned());
     }
     let (dns_names, ip_addresses) = split_sans(sans);
-    Subject {
-        common_name,
-        dns_names,
-        ip_addresses,
-    }
+    Subject { common_name, dns_names, ip_addresses }
 }
 
 /// Splits SANs into sorted DNS names and IP addresses.
@@ -137,7 +130,8 @@ mod tests {
             &desired,
             Role::Server,
             &expect![
-                "k8s.server.etcd.internal etcd-k8s-1 k8s.server.etcd.internal localhost 10.0.1.11 127.0.0.1 ::1"
+                "k8s.server.etcd.internal etcd-k8s-1 k8s.server.etcd.internal localhost 10.0.1.11 \
+                 127.0.0.1 ::1"
             ],
         );
         check(
@@ -167,7 +161,9 @@ mod tests {
             &desired,
             Role::Server,
             &expect![
-                "k8s.server.etcd.internal db1.example etcd-k8s-1 etcd.kube-system.svc etcd1.example k8s.server.etcd.internal localhost 10.96.0.9 127.0.0.1 ::1 fd00::1 fd00::2"
+                "k8s.server.etcd.internal db1.example etcd-k8s-1 etcd.kube-system.svc \
+                 etcd1.example k8s.server.etcd.internal localhost 10.96.0.9 127.0.0.1 ::1 fd00::1 \
+                 fd00::2"
             ],
         );
     }

@@ -7,7 +7,8 @@ use crate::{
     pki::renewal::{TIMER_HELPER, sandbox},
 };
 
-/// Minutes between members. If the previous member has not recovered by then, the next one skips that day.
+/// Minutes between members. If the previous member has not recovered by then, the next one skips
+/// that day.
 const STAGGER_MINUTES: usize = 6;
 
 /// The names of the timer and the service.
@@ -28,30 +29,18 @@ pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let timer = RenderedFile::unit(
         &timer,
         format!(
-            "# Written by terraform-provider-etcd.\n\
-             [Unit]\n\
-             Description=Defragment {member} once a day\n\
-             \n\
-             [Timer]\n\
-             OnCalendar=*-*-* {hour:02}:{minute:02}:00 UTC\n\
-             AccuracySec=1s\n\
-             \n\
-             [Install]\n\
-             WantedBy=timers.target\n"
+            "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Defragment {member} once \
+             a day\n\n[Timer]\nOnCalendar=*-*-* {hour:02}:{minute:02}:00 \
+             UTC\nAccuracySec=1s\n\n[Install]\nWantedBy=timers.target\n"
         ),
     );
     let service = RenderedFile::unit(
         &service,
         format!(
-            "# Written by terraform-provider-etcd.\n\
-             [Unit]\n\
-             Description=Defragment {member} if it is worth it and all members are healthy\n\
-             \n\
-             [Service]\n\
-             Type=oneshot\n\
-             ExecStart={TIMER_HELPER} defragment {}\n\
-             TimeoutStartSec=15min\n\
-             {}",
+            "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Defragment {member} if it \
+             is worth it and all members are \
+             healthy\n\n[Service]\nType=oneshot\nExecStart={TIMER_HELPER} defragment \
+             {}\nTimeoutStartSec=15min\n{}",
             desired.configuration_path(key),
             sandbox("CAP_DAC_READ_SEARCH", "-/var/lib/etcd-node"),
         ),
@@ -59,8 +48,8 @@ pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     vec![timer, service]
 }
 
-/// Paths of the units that an earlier configuration may have left. The timer comes first, because removing its file
-/// stops it.
+/// Paths of the units that an earlier configuration may have left. The timer comes first, because
+/// removing its file stops it.
 pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
     if desired.defragmentation_hour.is_some() {
         return Vec::new();
@@ -84,9 +73,7 @@ mod tests {
         let calendar = |node: &str| {
             let files = files(&desired, &key(node));
             let mut lines = files[0].content.lines();
-            lines
-                .find_map(|line| line.strip_prefix("OnCalendar="))
-                .map(str::to_owned)
+            lines.find_map(|line| line.strip_prefix("OnCalendar=")).map(str::to_owned)
         };
         assert_eq!(calendar("1").as_deref(), Some("*-*-* 03:00:00 UTC"));
         assert_eq!(calendar("3").as_deref(), Some("*-*-* 03:12:00 UTC"));

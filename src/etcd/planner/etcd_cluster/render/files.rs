@@ -44,12 +44,9 @@ pub fn files(
     node: &Node,
     phase: InitialState,
 ) -> Vec<RenderedFile> {
-    // Members that join a running cluster must never start one, for example if their hosts reboot first.
-    let phase = if desired.migration.joins() {
-        InitialState::Existing
-    } else {
-        phase
-    };
+    // Members that join a running cluster must never start one, for example if their hosts reboot
+    // first.
+    let phase = if desired.migration.joins() { InitialState::Existing } else { phase };
     files_among(desired, &desired.initial_cluster(), key, node, phase)
 }
 
@@ -82,7 +79,8 @@ fn files_among(
     files
 }
 
-/// The files of a joining learner. etcd starts without data only if `initial-cluster` matches the member list exactly.
+/// The files of a joining learner. etcd starts without data only if `initial-cluster` matches the
+/// member list exactly.
 pub fn files_to_join(state: &ClusterState<'_>, key: &NodeKey, node: &Node) -> Vec<RenderedFile> {
     let desired = state.desired;
     let entries = desired.nodes.iter().filter_map(|(key, node)| {
@@ -97,31 +95,19 @@ pub fn files_to_join(state: &ClusterState<'_>, key: &NodeKey, node: &Node) -> Ve
         Some(urls.collect::<Vec<_>>().join(","))
     });
     // A former member may have the name of its successor, and etcd compares the URLs alone.
-    let listed = state
-        .members()
-        .into_iter()
-        .flatten()
-        .filter(|member| !is_of_node(desired, member));
+    let listed =
+        state.members().into_iter().flatten().filter(|member| !is_of_node(desired, member));
     let former = listed.flat_map(|member| {
         let urls = member.peer_urls.iter();
-        let urls = urls.filter(|url| {
-            desired
-                .change
-                .former
-                .iter()
-                .any(|former| former.peer_url == **url)
-        });
+        let urls =
+            urls.filter(|url| desired.change.former.iter().any(|former| former.peer_url == **url));
         urls.map(|url| format!("former-{:x}={url}", member.id))
     });
     let old = state.old_members().into_iter().flat_map(|member| {
         let urls = member.peer_urls.iter();
         urls.map(|url| format!("old-{:x}={url}", member.id))
     });
-    let initial = entries
-        .chain(former)
-        .chain(old)
-        .collect::<Vec<_>>()
-        .join(",");
+    let initial = entries.chain(former).chain(old).collect::<Vec<_>>().join(",");
     files_among(desired, &initial, key, node, InitialState::Existing)
 }
 
@@ -133,15 +119,12 @@ fn configuration(
     phase: InitialState,
 ) -> String {
     let mut text = String::from(
-        "# Written by terraform-provider-etcd. A change made here is drift: the next plan shows it.\n",
+        "# Written by terraform-provider-etcd. A change made here is drift: the next plan shows \
+         it.\n",
     );
     line(&mut text, "initial-cluster", &quote(initial));
     line(&mut text, "initial-cluster-token", &quote(&desired.token()));
-    let state = if phase == InitialState::New {
-        "new"
-    } else {
-        "existing"
-    };
+    let state = if phase == InitialState::New { "new" } else { "existing" };
     line(&mut text, "initial-cluster-state", state);
     for (name, value) in top(desired, key, node) {
         line(&mut text, &name, &value);
@@ -155,18 +138,17 @@ fn configuration(
     text
 }
 
-/// The options whose change requires a restart. Bootstrap options are excluded, because etcd ignores them after the
-/// first start.
+/// The options whose change requires a restart. Bootstrap options are excluded, because etcd
+/// ignores them after the first start.
 pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeMap<String, String> {
     let nested = tls(desired, key).into_iter().flat_map(|(block, values)| {
-        values
-            .into_iter()
-            .map(move |(name, value)| (format!("{block}.{name}"), value))
+        values.into_iter().map(move |(name, value)| (format!("{block}.{name}"), value))
     });
     top(desired, key, node).into_iter().chain(nested).collect()
 }
 
-/// SHA-256 of the effective options. Directories are excluded, because a restart does not change them.
+/// SHA-256 of the effective options. Directories are excluded, because a restart does not change
+/// them.
 pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     let mut options = effective(desired, key, node);
     options.remove("wal-dir");
@@ -174,10 +156,7 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
         // The fingerprint that 0.2.1 recorded for the same configuration.
         options.insert(GATEWAY.to_owned(), "false".to_owned());
     }
-    options.insert(
-        "data-dir".to_owned(),
-        quote(&Disks::default().paths(&desired.name, key).data),
-    );
+    options.insert("data-dir".to_owned(), quote(&Disks::default().paths(&desired.name, key).data));
     let mut text = String::new();
     for (name, value) in options {
         let _ = writeln!(text, "{name}={value}");
@@ -185,8 +164,8 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     sha256(text.as_bytes())
 }
 
-/// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key file, and HMAC would
-/// use that very hash as its key.
+/// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key
+/// file, and HMAC would use that very hash as its key.
 fn auth_token(desired: &Desired, key: &NodeKey) -> Option<(&'static str, String)> {
     let path = desired.token_key_path(key);
     let ttl = match desired.options.number("auth-token-ttl") {
@@ -217,24 +196,14 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         ("listen-peer-urls", desired.peer_url_at(&own)),
         ("initial-advertise-peer-urls", desired.peer_url(node)),
     ];
-    options.extend(
-        desired
-            .paths(key)
-            .separate_wal()
-            .map(|wal| ("wal-dir", wal)),
-    );
+    options.extend(desired.paths(key).separate_wal().map(|wal| ("wal-dir", wal)));
     if let Some(port) = desired.metrics_port {
         let urls = desired.metrics_address.urls(node, port);
         options.push(("listen-metrics-urls", urls));
     }
-    let options: Vec<(&'static str, String)> = options
-        .into_iter()
-        .map(|(name, text)| (name, quote(&text)))
-        .collect();
-    let gateway = desired
-        .access()
-        .serves_http
-        .then(|| (GATEWAY, "true".to_owned()));
+    let options: Vec<(&'static str, String)> =
+        options.into_iter().map(|(name, text)| (name, quote(&text))).collect();
+    let gateway = desired.access().serves_http.then(|| (GATEWAY, "true".to_owned()));
     let options = options.into_iter().chain(gateway);
     let options: Vec<_> = options.chain(auth_token(desired, key)).collect();
     desired.options.in_file(&desired.version, &options)
@@ -278,10 +247,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         options
     };
     let mut blocks = vec![
-        (
-            "client-transport-security",
-            block(Role::Server, Role::Client),
-        ),
+        ("client-transport-security", block(Role::Server, Role::Client)),
         ("peer-transport-security", block(Role::Peer, Role::Peer)),
     ];
     blocks.extend(revocation::block(desired));
@@ -296,22 +262,19 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
         format!("RequiresMountsFor={}\n", paths.directories().join(" "))
     };
     // A member that awaits a restore must not start empty, for example if its host reboots first.
-    let phase = if desired.restore.is_some() {
-        InitialState::Existing
-    } else {
-        phase
-    };
+    let phase = if desired.restore.is_some() { InitialState::Existing } else { phase };
     let assertion = match phase {
         InitialState::New => String::new(),
-        // Either is enough: the data, or the marker that allows a joining member to start without it.
+        // Either is enough: the data, or the marker that allows a joining member to start without
+        // it.
         InitialState::Existing => format!(
             "AssertPathExists=|{}\nAssertPathExists=|{}\n",
             paths.wal(),
             names::joining(&desired.name, key)
         ),
     };
-    // Assertions cannot express "both directories, or the marker". With only its WAL, etcd would create an empty
-    // database.
+    // Assertions cannot express "both directories, or the marker". With only its WAL, etcd would
+    // create an empty database.
     let needs_database = match (phase, paths.contents().get(1)) {
         (InitialState::Existing, Some(database)) => format!(
             "ExecStartPre=test -e {database} -o -e {}\n",
@@ -319,46 +282,22 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
         ),
         _ => String::new(),
     };
-    // After=nss-user-lookup: the user may come from a directory service. UnsetEnvironment: etcd would send peer traffic
-    // through a proxy, which could reject or read it. TimeoutStartSec: readiness needs quorum and a restore can be
-    // slow; the apply has its own deadline. TimeoutStopSec: covers leader transfer and in-flight requests. RestartSec
-    // is short because members that start together can briefly miss each other. RestrictSUIDSGID: a user created later
-    // may reuse this UID, and a leftover setuid binary would run with that user's privileges.
+    // After=nss-user-lookup: the user may come from a directory service. UnsetEnvironment: etcd
+    // would send peer traffic through a proxy, which could reject or read it. TimeoutStartSec:
+    // readiness needs quorum and a restore can be slow; the apply has its own deadline.
+    // TimeoutStopSec: covers leader transfer and in-flight requests. RestartSec is short because
+    // members that start together can briefly miss each other. RestrictSUIDSGID: a user created
+    // later may reuse this UID, and a leftover setuid binary would run with that user's privileges.
     format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=etcd member {member}\n\
-         Documentation=https://etcd.io/docs\n\
-         After=network-online.target time-sync.target nss-user-lookup.target\n\
-         Wants=network-online.target\n\
-         {mounts}{assertion}\
-         \n\
-         [Service]\n\
-         Type=notify\n\
-         User={user}\n\
-         Group={group}\n\
-         {needs_database}\
-         ExecStart={binary} --config-file={configuration}\n\
-         ExecStop=-+{TIMER_HELPER} stop {configuration}\n\
-         {NO_PROXY}\n\
-         Restart=always\n\
-         RestartSec=2s\n\
-         TimeoutStartSec=infinity\n\
-         TimeoutStopSec=90s\n\
-         LimitNOFILE=65536\n\
-         Nice=-5\n\
-         IOSchedulingClass=best-effort\n\
-         IOSchedulingPriority=0\n\
-         OOMScoreAdjust=-900\n\
-         NoNewPrivileges=yes\n\
-         RestrictSUIDSGID=yes\n\
-         ProtectSystem=full\n\
-         ProtectHome=yes\n\
-         PrivateTmp=yes\n\
-         PrivateDevices=yes\n\
-         CapabilityBoundingSet=\n\
-         \n\
-         [Install]\n\
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=etcd member {member}\n\
+         Documentation=https://etcd.io/docs\nAfter=network-online.target time-sync.target \
+         nss-user-lookup.target\nWants=network-online.target\n{mounts}{assertion}\n[Service]\n\
+         Type=notify\nUser={user}\nGroup={group}\n{needs_database}ExecStart={binary} \
+         --config-file={configuration}\nExecStop=-+{TIMER_HELPER} stop {configuration}\n\
+         {NO_PROXY}\nRestart=always\nRestartSec=2s\nTimeoutStartSec=infinity\nTimeoutStopSec=90s\n\
+         LimitNOFILE=65536\nNice=-5\nIOSchedulingClass=best-effort\nIOSchedulingPriority=0\n\
+         OOMScoreAdjust=-900\nNoNewPrivileges=yes\nRestrictSUIDSGID=yes\nProtectSystem=full\n\
+         ProtectHome=yes\nPrivateTmp=yes\nPrivateDevices=yes\nCapabilityBoundingSet=\n\n[Install]\n\
          WantedBy=multi-user.target\n",
         member = names::member(&desired.name, key),
         user = desired.user,

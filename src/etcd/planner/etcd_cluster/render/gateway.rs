@@ -1,7 +1,7 @@
 //! The files with which a member serves the HTTP gateway (ADR 21).
 //!
-//! The gateway cannot connect to a member that has `allowed-hostname` on its client port. That port therefore checks
-//! the cluster's name through name constraints in its trust anchors.
+//! The gateway cannot connect to a member that has `allowed-hostname` on its client port. That port
+//! therefore checks the cluster's name through name constraints in its trust anchors.
 
 use formats::role::Role;
 
@@ -23,15 +23,11 @@ pub struct GatewayFiles {
 }
 
 impl GatewayFiles {
-    /// The paths, whether or not the gateway is enabled. Each set of roots has its own anchors, so that a configuration
-    /// file never refers to those of another stage of a CA rotation.
+    /// The paths, whether or not the gateway is enabled. Each set of roots has its own anchors, so
+    /// that a configuration file never refers to those of another stage of a CA rotation.
     pub fn paths(desired: &Desired, key: &NodeKey) -> Self {
         let stem = desired.certificate_stem(key, "gateway");
-        let kind = if required_name(desired).is_some() {
-            ""
-        } else {
-            " unconstrained"
-        };
+        let kind = if required_name(desired).is_some() { "" } else { " unconstrained" };
         let roots = sha256((desired.trusted_path() + kind).as_bytes());
         Self {
             anchors: format!("{stem}-{}-anchors.crt", &roots[..8]),
@@ -39,13 +35,11 @@ impl GatewayFiles {
         }
     }
 
-    /// The paths, if the member uses the files. While it still accepts the certificates of a previous tool, it checks
-    /// no names, and the gateway works without them. So it does if clients need no certificate.
+    /// The paths, if the member uses the files. While it still accepts the certificates of a
+    /// previous tool, it checks no names, and the gateway works without them. So it does if clients
+    /// need no certificate.
     pub(crate) fn in_use(desired: &Desired, key: &NodeKey) -> Option<Self> {
-        desired
-            .access()
-            .has_gateway_identity()
-            .then(|| Self::paths(desired, key))
+        desired.access().has_gateway_identity().then(|| Self::paths(desired, key))
     }
 }
 
@@ -67,7 +61,8 @@ pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         user: desired.user.clone(),
         group: names::GROUP,
     };
-    // The defragmentation timer of an older helper cannot read a configuration file with the gateway.
+    // The defragmentation timer of an older helper cannot read a configuration file with the
+    // gateway.
     vec![trust, Item::TimerHelper]
 }
 

@@ -28,9 +28,11 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// The prerequisites for installing binaries and certificates. `root` is the root certificate of the CA.
+/// The prerequisites for installing binaries and certificates. `root` is the root certificate of
+/// the CA.
 pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
-    // Conventional names for operators and other tools. With two CAs on a host, the last one installed wins.
+    // Conventional names for operators and other tools. With two CAs on a host, the last one
+    // installed wins.
     let link = |name: &str| Item::Link {
         path: format!("{}/{name}", desired.directories.certificates),
         target: desired.trusted_path(),
@@ -41,10 +43,7 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
         desired
             .shared_directories()
             .into_iter()
-            .map(|(path, mode)| Item::SharedDirectory {
-                path: path.to_owned(),
-                mode,
-            }),
+            .map(|(path, mode)| Item::SharedDirectory { path: path.to_owned(), mode }),
     );
     items.push(tmpfiles_rule(desired));
     items.extend(data(desired, key));
@@ -68,10 +67,7 @@ pub fn spare_old_directory(
     key: &NodeKey,
     items: &mut Vec<Item>,
 ) {
-    if observed
-        .host(key)
-        .is_some_and(|host| spares_home(desired, host))
-    {
+    if observed.host(key).is_some_and(|host| spares_home(desired, host)) {
         items.retain(
             |item| !matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME),
         );
@@ -80,66 +76,55 @@ pub fn spare_old_directory(
 
 /// Keeps systemd-tmpfiles from changing the directory that holds the members' data.
 ///
-/// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out members that run as another
-/// user. Of several `d` lines for one path, only the one in the file whose name sorts first is applied (tmpfiles.d(5)). This
-/// one sets no mode or owner, so a directory that existed before the cluster keeps its own.
+/// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out
+/// members that run as another user. Of several `d` lines for one path, only the one in the file
+/// whose name sorts first is applied (tmpfiles.d(5)). This one sets no mode or owner, so a
+/// directory that existed before the cluster keeps its own.
 pub fn tmpfiles_rule(desired: &Desired) -> Item {
     let content = format!(
-        "# Written by terraform-provider-etcd. Overrides rules that would lock members out of their data at boot.\n\
-         d {} - - - -\n",
+        "# Written by terraform-provider-etcd. Overrides rules that would lock members out of \
+         their data at boot.\nd {} - - - -\n",
         names::HOME
     );
-    Item::File(RenderedFile::public(
-        names::tmpfiles_rule(&desired.name),
-        content,
-    ))
+    Item::File(RenderedFile::public(names::tmpfiles_rule(&desired.name), content))
 }
 
-/// The prerequisites for a takeover. The shared data directory is skipped, because the member's data may be stored
-/// there.
+/// The prerequisites for a takeover. The shared data directory is skipped, because the member's
+/// data may be stored there.
 pub fn before_takeover(desired: &Desired) -> Vec<Item> {
     let directories = names::DIRECTORIES.into_iter();
     let directories = directories.filter(|(path, _)| *path != names::HOME);
-    let directories = directories.map(|(path, mode)| Item::SharedDirectory {
-        path: path.to_owned(),
-        mode,
-    });
+    let directories =
+        directories.map(|(path, mode)| Item::SharedDirectory { path: path.to_owned(), mode });
     std::iter::once(user(desired)).chain(directories).collect()
 }
 
-/// The certificates and keys that an adopted member keeps, as source path, destination path and mode.
+/// The certificates and keys that an adopted member keeps, as source path, destination path and
+/// mode.
 pub fn kept_copies(
     desired: &Desired,
     key: &NodeKey,
     origin: &Origin,
 ) -> Vec<(String, String, u32)> {
     let kept = |role| trust::stem(&desired.name, key, role);
-    let mut pairs = vec![
-        (kept(Role::Peer), &origin.peer),
-        (kept(Role::Server), &origin.server),
-    ];
+    let mut pairs = vec![(kept(Role::Peer), &origin.peer), (kept(Role::Server), &origin.server)];
     pairs.extend(origin.client.iter().map(|pair| (kept(Role::Client), pair)));
     if origin.is_untouched {
-        // Backups use the client certificate of the node, and the member accepts none of the cluster's CA yet.
-        pairs.push((
-            desired.certificate_stem(key, Role::Client.as_str()),
-            origin.presented(),
-        ));
+        // Backups use the client certificate of the node, and the member accepts none of the
+        // cluster's CA yet.
+        pairs.push((desired.certificate_stem(key, Role::Client.as_str()), origin.presented()));
     }
     let copies = pairs.into_iter().flat_map(|(stem, pair)| {
         [
-            (
-                pair.certificate.clone(),
-                format!("{stem}.crt"),
-                CERTIFICATE_MODE,
-            ),
+            (pair.certificate.clone(), format!("{stem}.crt"), CERTIFICATE_MODE),
             (pair.key.clone(), format!("{stem}.key"), KEY_MODE),
         ]
     });
     copies.collect()
 }
 
-/// Removes the stand-in for an adopted member's client certificate, so that the new certificate gets its own key.
+/// Removes the stand-in for an adopted member's client certificate, so that the new certificate
+/// gets its own key.
 pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
     let stem = desired.certificate_stem(key, Role::Client.as_str());
     ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
@@ -148,18 +133,14 @@ pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
 /// A member's files, the links that enable its units, and one daemon reload.
 pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Item> {
     let files = files(desired, key, &desired.nodes[key], phase).into_iter();
-    let configured = units(desired, key)
-        .into_iter()
-        .map(|(unit, target)| Item::Link {
-            path: format!("/etc/systemd/system/{target}.wants/{unit}"),
-            target: format!("/etc/systemd/system/{unit}"),
-            is_courtesy: false,
-        });
+    let configured = units(desired, key).into_iter().map(|(unit, target)| Item::Link {
+        path: format!("/etc/systemd/system/{target}.wants/{unit}"),
+        target: format!("/etc/systemd/system/{unit}"),
+        is_courtesy: false,
+    });
     // First, because only the member's unit shows that there is a proxy.
     let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
-    let items = [proxy]
-        .into_iter()
-        .chain(gateway::prerequisites(desired, key));
+    let items = [proxy].into_iter().chain(gateway::prerequisites(desired, key));
     let items = items.chain(files.map(Item::File)).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()
@@ -169,8 +150,9 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     items.chain(unwanted).chain([Item::Reload]).collect()
 }
 
-/// Like [`written`], for a write that no restart follows. It leaves out the configuration of a running member if that was
-/// observed to be current: the member may have loaded an edit since, and only the edited file shows that.
+/// Like [`written`], for a write that no restart follows. It leaves out the configuration of a
+/// running member if that was observed to be current: the member may have loaded an edit since, and
+/// only the edited file shows that.
 pub fn written_without_restart(
     state: &ClusterState<'_>,
     key: &NodeKey,
@@ -201,9 +183,7 @@ pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
     let timers = timers.into_iter().filter(|_| desired.has_timers);
     let member = (names::unit(&desired.name, key), "multi-user.target");
     let [timer, _] = defragmentation::units(&desired.name);
-    let configured = desired
-        .defragmentation_hour
-        .map(|_| (timer, "timers.target"));
+    let configured = desired.defragmentation_hour.map(|_| (timer, "timers.target"));
     let units = std::iter::once(member).chain(timers);
     let revocation = revocation_timer(desired).map(|timer| (timer, "timers.target"));
     units.chain(configured).chain(revocation).collect()
@@ -229,43 +209,22 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     };
     let pairs = Role::ALL.into_iter().flat_map(|role| {
         let stem = desired.certificate_stem(key, role.as_str());
-        [
-            owned(format!("{stem}.key"), KEY_MODE),
-            owned(format!("{stem}.crt"), CERTIFICATE_MODE),
-        ]
+        [owned(format!("{stem}.key"), KEY_MODE), owned(format!("{stem}.crt"), CERTIFICATE_MODE)]
     });
-    let token_key = desired
-        .is_password_only
-        .then(|| owned(desired.token_key_path(key), KEY_MODE));
+    let token_key = desired.is_password_only.then(|| owned(desired.token_key_path(key), KEY_MODE));
     let items = data(desired, key).into_iter().chain(pairs);
-    items
-        .chain(token_key)
-        .chain(written(desired, key, InitialState::Existing))
-        .collect()
+    items.chain(token_key).chain(written(desired, key, InitialState::Existing)).collect()
 }
 
 /// The user that members run as.
 pub fn user(desired: &Desired) -> Item {
-    Item::User {
-        name: desired.user.clone(),
-        home: names::HOME,
-        group: names::GROUP,
-    }
+    Item::User { name: desired.user.clone(), home: names::HOME, group: names::GROUP }
 }
 
 /// The directories for the data of a member.
 pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let directory = |path| Item::Data {
-        path,
-        user: desired.user.clone(),
-        group: names::GROUP,
-    };
-    desired
-        .paths(key)
-        .directories()
-        .into_iter()
-        .map(directory)
-        .collect()
+    let directory = |path| Item::Data { path, user: desired.user.clone(), group: names::GROUP };
+    desired.paths(key).directories().into_iter().map(directory).collect()
 }
 
 /// The directories that a member's data will move to, owned by its current user.
@@ -277,8 +236,8 @@ pub fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     data(&state.desired.with(|next| next.user = user), key)
 }
 
-/// The items that a member needs only to start: a learner's permission to start with an empty data directory, or the
-/// missing unit of a member that starts with its previous configuration.
+/// The items that a member needs only to start: a learner's permission to start with an empty data
+/// directory, or the missing unit of a member that starts with its previous configuration.
 pub fn to_start(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     let desired = state.desired;
     if is_expected_back(state, key) {
@@ -301,28 +260,19 @@ pub fn to_start(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
 }
 
 fn missing_unit(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
-    let path = format!(
-        "/etc/systemd/system/{}",
-        names::unit(&state.desired.name, key)
-    );
+    let path = format!("/etc/systemd/system/{}", names::unit(&state.desired.name, key));
     let host = state.host(key);
     if host.is_some_and(|host| host.files.contains_key(&path)) {
         return Vec::new();
     }
     let running = as_it_runs(state, key);
-    let files = files(
-        &running,
-        key,
-        &state.desired.nodes[key],
-        InitialState::Existing,
-    )
-    .into_iter();
+    let files = files(&running, key, &state.desired.nodes[key], InitialState::Existing).into_iter();
     let unit = files.filter(|file| file.path == path).map(Item::File);
     unit.chain([Item::Reload]).collect()
 }
 
-/// Removes the join marker before a learner is promoted. Otherwise a voter that lost its disk would start empty and
-/// lose writes that it had acknowledged.
+/// Removes the join marker before a learner is promoted. Otherwise a voter that lost its disk would
+/// start empty and lose writes that it had acknowledged.
 pub fn before_promotion(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     vec![Item::Absent(names::joining(&desired.name, key))]
 }
@@ -336,15 +286,9 @@ mod tests {
     fn only_a_learner_may_start_without_data() {
         let desired = desired(3);
         let mut facts = observed(&desired);
-        assert_eq!(
-            to_start(&ClusterState::new(&desired, &facts), &key("2")),
-            []
-        );
+        assert_eq!(to_start(&ClusterState::new(&desired, &facts), &key("2")), []);
         relist(&mut facts, |members| members[1].is_learner = true);
-        assert_eq!(
-            to_start(&ClusterState::new(&desired, &facts), &key("1")),
-            []
-        );
+        assert_eq!(to_start(&ClusterState::new(&desired, &facts), &key("1")), []);
         let items = to_start(&ClusterState::new(&desired, &facts), &key("2"));
         let paths: Vec<&str> = items
             .iter()
@@ -353,13 +297,7 @@ mod tests {
                 other => panic!("{other:?}"),
             })
             .collect();
-        assert_eq!(
-            paths,
-            [
-                "/etc/etcd/etcd-k8s-2-conf.yaml",
-                "/etc/etcd/etcd-k8s-2-joins"
-            ]
-        );
+        assert_eq!(paths, ["/etc/etcd/etcd-k8s-2-conf.yaml", "/etc/etcd/etcd-k8s-2-joins"]);
         assert_eq!(
             before_promotion(&desired, &key("2")),
             [Item::Absent("/etc/etcd/etcd-k8s-2-joins".to_owned())]

@@ -21,65 +21,51 @@ use crate::{
     name::NodeKey,
 };
 
-/// The member's files for its new address, with the proxy. Writing its ordinary files removes the proxy again.
+/// The member's files for its new address, with the proxy. Writing its ordinary files removes the
+/// proxy again.
 pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
     let desired = state.desired;
-    let (member, proxy) = (
-        names::unit(&desired.name, key),
-        names::proxy_unit(&desired.name, key),
-    );
+    let (member, proxy) = (names::unit(&desired.name, key), names::proxy_unit(&desired.name, key));
     let mut routes = String::new();
     for (other, former) in &desired.change.former_places {
         let from = former.peer_url.trim_start_matches("https://");
         let new = host_port(&desired.nodes[other].advertise, desired.peer_port);
-        let to = if has_lost_address(state, other) {
-            &new
-        } else {
-            from
-        };
+        let to = if has_lost_address(state, other) { &new } else { from };
         let _ = write!(routes, " {from}={to}");
     }
     let unit = format!(
-        "# Written by terraform-provider-etcd. The apply that completes the change of addresses removes it.\n\
-         [Unit]\n\
-         Description=Temporary peer proxy of {member}\n\
-         PartOf={member}\n\
-         \n\
-         [Service]\n\
-         ExecStart={} proxy {}{routes}\n\
-         Restart=always\n\
-         RestartSec=2s\n\
-         NoNewPrivileges=yes\n\
-         ProtectSystem=strict\n\
-         ProtectHome=yes\n\
-         CapabilityBoundingSet=\n",
+        "# Written by terraform-provider-etcd. The apply that completes the change of addresses \
+         removes it.\n[Unit]\nDescription=Temporary peer proxy of \
+         {member}\nPartOf={member}\n\n[Service]\nExecStart={} proxy \
+         {}{routes}\nRestart=always\nRestartSec=2s\nNoNewPrivileges=yes\nProtectSystem=strict\n\
+         ProtectHome=yes\nCapabilityBoundingSet=\n",
         names::TIMER_HELPER,
         address(desired, key)
     );
-    let items = written(&as_it_runs(state, key), key, InitialState::Existing)
-        .into_iter()
-        .map(|item| match item {
-            Item::Absent(path) if path == unit_path(&proxy) => {
-                Item::File(RenderedFile::unit(&proxy, unit.clone()))
+    let items =
+        written(&as_it_runs(state, key), key, InitialState::Existing).into_iter().map(|item| {
+            match item {
+                Item::Absent(path) if path == unit_path(&proxy) => {
+                    Item::File(RenderedFile::unit(&proxy, unit.clone()))
+                }
+                Item::File(file) if file.path == unit_path(&member) => {
+                    let content = file
+                        .content
+                        .replace(NO_PROXY, &environment(desired, key))
+                        .replace("Wants=", &format!("Wants={proxy} "));
+                    Item::File(RenderedFile { content, ..file })
+                }
+                other => other,
             }
-            Item::File(file) if file.path == unit_path(&member) => {
-                let content = file
-                    .content
-                    .replace(NO_PROXY, &environment(desired, key))
-                    .replace("Wants=", &format!("Wants={proxy} "));
-                Item::File(RenderedFile { content, ..file })
-            }
-            other => other,
         });
     [Item::TimerHelper].into_iter().chain(items).collect()
 }
 
 /// Whether the member's unit has the proxy for the configured addresses.
 pub(crate) fn has_proxy(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let file = state.host(key).and_then(|host| {
-        host.files
-            .get(&unit_path(&names::unit(&state.desired.name, key)))
-    });
+    let file = state
+        .host(key)
+        .and_then(|host| host.files.get(&unit_path(&names::unit(&state.desired.name, key))));
     file.and_then(|file| file.content.as_ref())
         .is_some_and(|unit| unit.contains(&environment(state.desired, key)))
 }
@@ -91,10 +77,7 @@ fn address(desired: &Desired, key: &NodeKey) -> SocketAddr {
 
 /// The new peer URLs bypass the proxy, and so does the gateway's connection to its own member.
 fn environment(desired: &Desired, key: &NodeKey) -> String {
-    let peers = desired
-        .nodes
-        .values()
-        .map(|node| host_port(&node.advertise, desired.peer_port));
+    let peers = desired.nodes.values().map(|node| host_port(&node.advertise, desired.peer_port));
     let own = SocketAddr::from((desired.nodes[key].address, desired.client_port));
     format!(
         "Environment=HTTPS_PROXY=http://{} NO_PROXY={},{own}",

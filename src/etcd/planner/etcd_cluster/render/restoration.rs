@@ -11,7 +11,8 @@ use crate::{
     observation::{facts::UnitFact, observed::Observed},
 };
 
-/// More revisions than any cluster reaches. Prevents a host's false report from overflowing the revision.
+/// More revisions than any cluster reaches. Prevents a host's false report from overflowing the
+/// revision.
 const MAX_REVISION_GAP: i64 = 1 << 48;
 
 /// The restore parameters of one member.
@@ -35,10 +36,7 @@ impl Restoration {
     /// The parameters for restoring `backup` on a node.
     pub fn new(desired: &Desired, key: &NodeKey, backup: &str) -> Self {
         let name = &desired.name;
-        let trigger = desired
-            .restore
-            .as_ref()
-            .and_then(|restore| restore.trigger.as_deref());
+        let trigger = desired.restore.as_ref().and_then(|restore| restore.trigger.as_deref());
         let generation = sha256(format!("{} {backup}", trigger.unwrap_or_default()).as_bytes());
         Self {
             snapshot: names::restored(name, key),
@@ -55,20 +53,18 @@ impl Restoration {
 pub fn kept_rules(desired: &Desired, key: &NodeKey, rules: Option<String>) -> Item {
     let path = names::restored_rules(&desired.name, key);
     match rules {
-        Some(rules) => Item::File(RenderedFile {
-            mode: 0o600,
-            ..RenderedFile::public(path, rules)
-        }),
+        Some(rules) => {
+            Item::File(RenderedFile { mode: 0o600, ..RenderedFile::public(path, rules) })
+        }
         None => Item::Absent(path),
     }
 }
 
-/// The backup to restore. A resumed restore must use the one that it began with, so that all members get the same data.
+/// The backup to restore. A resumed restore must use the one that it began with, so that all
+/// members get the same data.
 pub fn backup_to_restore(desired: &Desired, observed: &Observed) -> String {
     let configured = || Some(desired.restore.as_ref()?.from.clone());
-    backup_in_progress(desired, observed)
-        .or_else(configured)
-        .unwrap_or_default()
+    backup_in_progress(desired, observed).or_else(configured).unwrap_or_default()
 }
 
 /// The backup that an interrupted restore used.
@@ -85,35 +81,30 @@ pub enum Shutdown {
     Stop,
 }
 
-/// How a restore shuts the cluster down, in order. It has waited for all hosts except those that are permanently lost.
+/// How a restore shuts the cluster down, in order. It has waited for all hosts except those that
+/// are permanently lost.
 pub fn shutdown<'a>(
     desired: &'a Desired,
     observed: &Observed,
 ) -> [(Shutdown, Vec<&'a NodeKey>); 3] {
-    let all: Vec<&NodeKey> = desired
-        .nodes
-        .keys()
-        .filter(|key| observed.host(key).is_some())
-        .collect();
-    // A stopping leader tries to transfer leadership, and would wait for a successor that is stopping too.
+    let all: Vec<&NodeKey> =
+        desired.nodes.keys().filter(|key| observed.host(key).is_some()).collect();
+    // A stopping leader tries to transfer leadership, and would wait for a successor that is
+    // stopping too.
     let (leaders, followers) = all.iter().copied().partition(|key| observed.leads(key));
-    [
-        (Shutdown::Disable, all),
-        (Shutdown::Stop, followers),
-        (Shutdown::Stop, leaders),
-    ]
+    [(Shutdown::Disable, all), (Shutdown::Stop, followers), (Shutdown::Stop, leaders)]
 }
 
-/// Whether a node of a new cluster must be stopped before its data is restored. If an interrupted restore has left only
-/// the WAL, and the host has rebooted, systemd keeps retrying the unit.
+/// Whether a node of a new cluster must be stopped before its data is restored. If an interrupted
+/// restore has left only the WAL, and the host has rebooted, systemd keeps retrying the unit.
 pub fn is_up_without_data(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let unit = names::unit(&desired.name, key);
     let fact = observed.host(key).and_then(|host| host.units.get(&unit));
     fact.is_some_and(UnitFact::is_up) && !observed.has_data(desired, key)
 }
 
-/// The amount that all members add to the backup's revision. Clients must get a higher revision than any they have
-/// seen, even if an earlier restore already raised it.
+/// The amount that all members add to the backup's revision. Clients must get a higher revision
+/// than any they have seen, even if an earlier restore already raised it.
 pub fn revision_bump(
     desired: &Desired,
     observed: &Observed,
@@ -124,9 +115,7 @@ pub fn revision_bump(
     }
     let reached = desired.nodes.keys().flat_map(|key| {
         // A member that is down has at least what its last restore added.
-        let restored = observed
-            .manifest(key)
-            .and_then(|manifest| manifest.restored);
+        let restored = observed.manifest(key).and_then(|manifest| manifest.restored);
         [
             observed.member(key).map(|etcd| etcd.revision),
             restored.map(|restored| restored.revision_bump),

@@ -15,10 +15,7 @@ use crate::{
 
 /// The revocation list with at least these serial numbers. It must precede the configuration file.
 pub fn revocation_list(desired: &Desired, serials: BTreeSet<u64>) -> Option<Item> {
-    desired.checks_revocation.then(|| Item::Revocations {
-        cluster: desired.name.clone(),
-        serials,
-    })
+    desired.checks_revocation.then(|| Item::Revocations { cluster: desired.name.clone(), serials })
 }
 
 /// The block of the configuration file that names the CRL.
@@ -58,28 +55,15 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
     let cluster = &desired.name;
     let (crl, copy) = (crl_path(cluster), copy_path(cluster));
     let timer = format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=Check that the CRL of etcd cluster {cluster} exists\n\
-         \n\
-         [Timer]\n\
-         OnCalendar=minutely\n\
-         AccuracySec=1s\n\
-         \n\
-         [Install]\n\
-         WantedBy=timers.target\n"
+        "# Written by terraform-provider-etcd.\n[Unit]\n\
+         Description=Check that the CRL of etcd cluster {cluster} exists\n\n[Timer]\n\
+         OnCalendar=minutely\nAccuracySec=1s\n\n[Install]\nWantedBy=timers.target\n"
     );
     // LogLevelMax keeps each skipped run out of the journal.
     let service = format!(
-        "# Written by terraform-provider-etcd.\n\
-         [Unit]\n\
-         Description=Restore the CRL of etcd cluster {cluster}\n\
-         ConditionFileNotEmpty=!{crl}\n\
-         \n\
-         [Service]\n\
-         Type=oneshot\n\
-         LogLevelMax=notice\n\
-         ExecStart=install -m 0644 {copy} {crl}\n"
+        "# Written by terraform-provider-etcd.\n[Unit]\nDescription=Restore the CRL of etcd \
+         cluster {cluster}\nConditionFileNotEmpty=!{crl}\n\n[Service]\nType=oneshot\n\
+         LogLevelMax=notice\nExecStart=install -m 0644 {copy} {crl}\n"
     );
     vec![
         RenderedFile::unit(&format!("{}.service", stem(desired)), service),

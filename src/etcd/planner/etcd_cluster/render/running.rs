@@ -14,7 +14,8 @@ use crate::{
     observation::facts::HostFacts,
 };
 
-/// The user that a member runs or crash-loops as, if it differs from the configured user and still owns the data.
+/// The user that a member runs or crash-loops as, if it differs from the configured user and still
+/// owns the data.
 pub(crate) fn former_user<'a>(
     desired: &Desired,
     key: &NodeKey,
@@ -22,9 +23,7 @@ pub(crate) fn former_user<'a>(
 ) -> Option<&'a str> {
     let name = names::unit(&desired.name, key);
     let unit = host.units.get(&name)?;
-    let data = host
-        .files
-        .get(&disks_on(desired, host).paths(&desired.name, key).data)?;
+    let data = host.files.get(&disks_on(desired, host).paths(&desired.name, key).data)?;
     let user = match unit.runs_as.as_str() {
         "" if unit.is_up() => unit.user.as_str(),
         user => user,
@@ -38,7 +37,8 @@ pub(crate) fn former_user<'a>(
     (has_data && user != desired.user && !is_overridden).then_some(user)
 }
 
-/// Whether a member cannot start because its unit's user does not match the current or next owner of its data.
+/// Whether a member cannot start because its unit's user does not match the current or next owner
+/// of its data.
 pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let name = names::unit(&state.desired.name, key);
     let unit = state.host(key).and_then(|host| host.units.get(&name));
@@ -47,12 +47,11 @@ pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) ->
     is_another && !state.is_healthy(key)
 }
 
-/// The configuration that currently applies to a node's host. A member keeps its previous user, names and directories
-/// until it is restarted. Otherwise all members would lose access to their data and keys at once.
+/// The configuration that currently applies to a node's host. A member keeps its previous user,
+/// names and directories until it is restarted. Otherwise all members would lose access to their
+/// data and keys at once.
 pub fn as_it_runs<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, Desired> {
-    let former = state
-        .host(key)
-        .and_then(|host| former_user(state.desired, key, host));
+    let former = state.host(key).and_then(|host| former_user(state.desired, key, host));
     let has_arrived =
         state.desired.change.former_places.contains_key(key) && has_arrived(state, key);
     let located = state.located(key);
@@ -76,8 +75,8 @@ pub(crate) fn has_arrived(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     manifest.is_some_and(|manifest| manifest.started_with == expected)
 }
 
-/// The members that may be why there is no quorum: their peers expect them at a new address, but they have not been
-/// restarted with it.
+/// The members that may be why there is no quorum: their peers expect them at a new address, but
+/// they have not been restarted with it.
 pub fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let desired = state.desired;
     if state.members().is_some() {

@@ -1,5 +1,6 @@
-//! The key with which members sign and verify tokens, and with which the helper authenticates to them, if clients need
-//! no certificate (ADR 25). All members must have the same one, because clients send a token to any member.
+//! The key with which members sign and verify tokens, and with which the helper authenticates to
+//! them, if clients need no certificate (ADR 25). All members must have the same one, because
+//! clients send a token to any member.
 
 use std::cmp::Reverse;
 
@@ -30,7 +31,8 @@ pub fn token_key_action(state: &ClusterState<'_>, key: &NodeKey) -> TokenKeyActi
         let source = source(state).map(|(source, _)| source.clone());
         return source.map_or(TokenKeyAction::Generate, TokenKeyAction::CopyFrom);
     }
-    // Timers also connect to other members, and the helper refuses to disable authentication while it has the key.
+    // Timers also connect to other members, and the helper refuses to disable authentication while
+    // it has the key.
     let is_closed = |key: &NodeKey| {
         let text = state.configuration(key);
         has_arrived(state, key) && text.is_some_and(|text| !is_password_only(text))
@@ -49,8 +51,8 @@ pub(crate) fn file<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> Option<&'a
     file.filter(|file| file.owner == names::owner(&state.desired.name))
 }
 
-/// A node that has the cluster's key, and the key's hash. Hosts can disagree after an interrupted apply, and then the key
-/// that the most members run with is kept.
+/// A node that has the cluster's key, and the key's hash. Hosts can disagree after an interrupted
+/// apply, and then the key that the most members run with is kept.
 pub(crate) fn source<'a>(state: &'a ClusterState<'_>) -> Option<(&'a NodeKey, &'a str)> {
     let intact = |key: &'a NodeKey| {
         let file = file(state, key).filter(|file| !file.is_edited())?;

@@ -1,4 +1,5 @@
-//! Who has access to a cluster. The TLS options, the plan's announcements and the table in `docs/security.md` derive from it.
+//! Who has access to a cluster. The TLS options, the plan's announcements and the table in
+//! `docs/security.md` derive from it.
 
 use model::Problem;
 
@@ -10,7 +11,8 @@ pub(crate) enum Admission {
     /// `allowed-hostname` requires the cluster's client name.
     #[default]
     ClientName,
-    /// Name constraints permit no other name, because the HTTP gateway cannot pass `allowed-hostname` (ADR 21).
+    /// Name constraints permit no other name, because the HTTP gateway cannot pass
+    /// `allowed-hostname` (ADR 21).
     Constrained,
     /// Every certificate of the CA.
     WholeCa,
@@ -73,7 +75,8 @@ impl Caller {
     }
 }
 
-/// What a caller gets while authentication is enabled. Without it, all but `Rejected` have access to every key.
+/// What a caller gets while authentication is enabled. Without it, all but `Rejected` have access
+/// to every key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
     Rejected,
@@ -84,10 +87,7 @@ pub(crate) enum Access {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "independent additions to the admission"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "independent additions to the admission")]
 pub(crate) struct AccessPolicy {
     pub(crate) admission: Admission,
     /// The peer port does not require the cluster's peer name.
@@ -101,10 +101,8 @@ pub(crate) struct AccessPolicy {
 
 impl Spec {
     pub(crate) fn access(&self) -> AccessPolicy {
-        let (is_takeover, is_joining) = (
-            self.trust != Trust::Issuer,
-            self.migration.accepts_whole_ca(),
-        );
+        let (is_takeover, is_joining) =
+            (self.trust != Trust::Issuer, self.migration.accepts_whole_ca());
         let admission = match self.client_names {
             _ if self.is_password_only => Admission::Password,
             _ if is_takeover => Admission::Takeover,
@@ -129,10 +127,8 @@ impl AccessPolicy {
     pub(crate) fn of(self, caller: Caller) -> Access {
         let is_password = self.admission == Admission::Password;
         let is_open = is_password || self.has_plaintext_port;
-        let is_whole_ca = matches!(
-            self.admission,
-            Admission::WholeCa | Admission::Joining | Admission::Takeover
-        );
+        let is_whole_ca =
+            matches!(self.admission, Admission::WholeCa | Admission::Joining | Admission::Takeover);
         let is_constrained = self.admission == Admission::Constrained;
         let (is_admitted, access) = match caller {
             Caller::PasswordUser => (is_open, Access::User),
@@ -151,14 +147,11 @@ impl AccessPolicy {
             // A CA chooses the names that it signs.
             Caller::OtherSigner => (self.has_other_signers, Access::Root),
         };
-        if is_admitted {
-            access
-        } else {
-            Access::Rejected
-        }
+        if is_admitted { access } else { Access::Rejected }
     }
 
-    /// Whether the HTTP gateway presents a certificate of its own instead of the member's server certificate.
+    /// Whether the HTTP gateway presents a certificate of its own instead of the member's server
+    /// certificate.
     pub(crate) fn has_gateway_identity(self) -> bool {
         self.serves_http && matches!(self.admission, Admission::Constrained | Admission::WholeCa)
     }
@@ -177,12 +170,13 @@ impl AccessPolicy {
             Admission::WholeCa if self.are_members_root => Some(
                 Problem::warning(
                     "Other clusters of the CA can administer this cluster",
-                    "Members accept every certificate of the CA. The members of any cluster with admin_user are root here \
-                     too, and its clients get the roles of the user with their common name.",
+                    "Members accept every certificate of the CA. The members of any cluster with \
+                     admin_user are root here too, and its clients get the roles of the user with \
+                     their common name.",
                 )
                 .with_hint(
-                    "Admit only this cluster's certificates once all clients have one. Until then, keep other clusters \
-                     off this CA.",
+                    "Admit only this cluster's certificates once all clients have one. Until \
+                     then, keep other clusters off this CA.",
                 )
                 .at(Config::ADMIN_USER),
             ),
@@ -217,7 +211,9 @@ mod tests {
             policy(Admission::WholeCa, true),
             policy(Admission::Password, true),
         ];
-        let mut table = "| Caller | `cluster` | `cluster`, gateway | `ca` | `ca`, gateway | `password`, gateway |\n|---|---|---|---|---|---|".to_owned();
+        let mut table = "| Caller | `cluster` | `cluster`, gateway | `ca` | `ca`, gateway | \
+                         `password`, gateway |\n|---|---|---|---|---|---|"
+            .to_owned();
         for caller in Caller::ALL {
             let cells = columns.map(|policy| match policy.of(caller) {
                 Access::Rejected => "rejected",
@@ -229,10 +225,8 @@ mod tests {
         }
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/security.md");
         let page = include_str!("../../../../../docs/security.md");
-        let old = page
-            .split("\n\n")
-            .find(|part| part.starts_with("| Caller |"))
-            .expect("the table");
+        let old =
+            page.split("\n\n").find(|part| part.starts_with("| Caller |")).expect("the table");
         expect_test::expect_file![path].assert_eq(&page.replace(old, &table));
     }
 

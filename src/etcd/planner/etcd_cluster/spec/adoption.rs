@@ -16,10 +16,11 @@ pub struct Adoption {
     pub accepted_losses: Vec<String>,
     /// The paths of the certificate and the key in `take_over_credentials`.
     pub credentials: Option<[String; 2]>,
-    /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set the option.
+    /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set
+    /// the option.
     ///
-    /// This alone never causes a restart: members that 0.2.1 converged run without the gateway until their configuration
-    /// file is written for another reason.
+    /// This alone never causes a restart: members that 0.2.1 converged run without the gateway
+    /// until their configuration file is written for another reason.
     pub keeps_gateway: bool,
 }
 
@@ -48,10 +49,9 @@ impl Adoption {
                 problems.error(Config::RETIRE, "Invalid job", detail);
             }
         }
-        for (attribute, is_set) in [
-            (Config::CONVERGE, converge.is_some()),
-            (Config::RETIRE, !retire.is_empty()),
-        ] {
+        for (attribute, is_set) in
+            [(Config::CONVERGE, converge.is_some()), (Config::RETIRE, !retire.is_empty())]
+        {
             if is_set && !takes_over {
                 problems.warning(
                     attribute,
@@ -60,11 +60,7 @@ impl Adoption {
                 );
             }
         }
-        Self {
-            converges: converge.is_some(),
-            retired,
-            ..Self::default()
-        }
+        Self { converges: converge.is_some(), retired, ..Self::default() }
     }
 
     /// Reads `take_over_credentials`.
@@ -75,23 +71,17 @@ impl Adoption {
     ) -> Option<[String; 2]> {
         const ATTRIBUTE: AttributeName = Config::TAKE_OVER_CREDENTIALS;
         let files = files?;
-        let paths = [
-            files.certificate_file.or_default(),
-            files.key_file.or_default(),
-        ];
-        for (name, path) in [CredentialFiles::CERTIFICATE_FILE, CredentialFiles::KEY_FILE]
-            .into_iter()
-            .zip(&paths)
+        let paths = [files.certificate_file.or_default(), files.key_file.or_default()];
+        for (name, path) in
+            [CredentialFiles::CERTIFICATE_FILE, CredentialFiles::KEY_FILE].into_iter().zip(&paths)
         {
             let is_plain =
                 |part: &str| !["", ".", ".."].contains(&part) && !part.contains(char::is_control);
-            if !path
-                .strip_prefix('/')
-                .is_some_and(|rest| rest.split('/').all(is_plain))
-            {
+            if !path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain)) {
                 // The value is not shown, because it may be the key itself.
                 let detail = format!(
-                    "{name} must be the absolute path of a file on every host, not the file's content."
+                    "{name} must be the absolute path of a file on every host, not the file's \
+                     content."
                 );
                 problems.error(ATTRIBUTE, "Invalid path", detail);
             }
@@ -105,8 +95,6 @@ impl Adoption {
 
     /// Whether a job on a node's host should be disabled.
     pub(crate) fn retires(&self, key: &NodeKey, job: &str) -> bool {
-        self.retired
-            .iter()
-            .any(|(node, name)| node == key && name == job)
+        self.retired.iter().any(|(node, name)| node == key && name == job)
     }
 }

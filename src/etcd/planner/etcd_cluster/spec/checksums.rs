@@ -17,12 +17,7 @@ impl Config {
     pub fn check_pins(&self, archives: &Archives) -> Problems {
         let mut problems = Problems::new();
         if let Some(version) = self.known_version() {
-            check_pins(
-                &self.release_sha256.to_map(),
-                &version,
-                archives,
-                &mut problems,
-            );
+            check_pins(&self.release_sha256.to_map(), &version, archives, &mut problems);
         }
         problems
     }
@@ -88,7 +83,7 @@ fn check_pins(
                     "Checksum differs from the known SHA-256",
                     format!(
                         "{} lists {} for {file}. All clusters on a host share the binaries of a \
-                     version, so a custom build must be configured for the whole provider.",
+                         version, so a custom build must be configured for the whole provider.",
                         known.origin, known.sha256
                     ),
                 )

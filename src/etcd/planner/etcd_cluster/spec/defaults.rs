@@ -10,7 +10,8 @@ use crate::{
 };
 
 impl Config {
-    /// Plans the version, the user, the checksums and the backup to restore. `prior` is the default if the cluster is new.
+    /// Plans the version, the user, the checksums and the backup to restore. `prior` is the default
+    /// if the cluster is new.
     pub fn complete(&mut self, prior: &Self, config: &Self, archives: &Archives) {
         let is_new = *prior == Self::default();
         if self.version.is_null() {
@@ -34,16 +35,23 @@ impl Config {
         }
     }
 
-    /// Says which version a new cluster gets if this configuration sets none. One that adopts or joins members has to match
-    /// their version instead, which other checks report.
+    /// Says which version a new cluster gets if this configuration sets none. One that adopts or
+    /// joins members has to match their version instead, which other checks report.
     pub fn check_default_version(&self) -> Problems {
         let mut problems = Problems::new();
         if self.version.is_null() && !self.take_over.is_true() && self.join_endpoints.is_null() {
             let (default, latest) = (version::default_version(), version::latest_version());
             // Without the cluster's name, the CLI merges the warnings about several clusters.
             problems
-                .warning(Self::VERSION, format!("A new cluster without version gets etcd {default}"), "That is the oldest supported release line.")
-                .hint(format!("Set version = \"{latest}\" for the latest release, or version = \"{default}\" to confirm the default."));
+                .warning(
+                    Self::VERSION,
+                    format!("A new cluster without version gets etcd {default}"),
+                    "That is the oldest supported release line.",
+                )
+                .hint(format!(
+                    "Set version = \"{latest}\" for the latest release, or version = \
+                     \"{default}\" to confirm the default."
+                ));
         }
         problems
     }
@@ -83,22 +91,11 @@ mod tests {
             panic!("one warning");
         };
         assert!(!warning.is_error());
-        assert!(
-            warning
-                .summary
-                .ends_with(&version::default_version().to_string())
-        );
-        assert!(
-            warning
-                .detail()
-                .contains(&version::latest_version().to_string())
-        );
+        assert!(warning.summary.ends_with(&version::default_version().to_string()));
+        assert!(warning.detail().contains(&version::latest_version().to_string()));
         assert_eq!(warnings(|config| config.version = "3.5.35".into()), []);
         assert_eq!(warnings(|config| config.version = Attr::unknown()), []);
         assert_eq!(warnings(|config| config.take_over = true.into()), []);
-        assert_eq!(
-            warnings(|config| config.join_endpoints = Attr::unknown()),
-            []
-        );
+        assert_eq!(warnings(|config| config.join_endpoints = Attr::unknown()), []);
     }
 }

@@ -7,7 +7,8 @@ use model::{AttributeName, Problems};
 use super::{Spec, config::Config, disks::is_plain_path};
 use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey};
 
-/// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things there.
+/// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things
+/// there.
 const UNUSABLE: [&str; 12] = [
     "/boot",
     "/dev",
@@ -48,11 +49,7 @@ impl Directories {
         let all = [
             (Config::BIN_DIR, &self.bin, &other.bin),
             (Config::CONFIG_DIR, &self.config, &other.config),
-            (
-                Config::CERTIFICATE_DIR,
-                &self.certificates,
-                &other.certificates,
-            ),
+            (Config::CERTIFICATE_DIR, &self.certificates, &other.certificates),
         ];
         all.into_iter()
             .filter(|(_, own, other)| own != other)
@@ -66,10 +63,7 @@ impl Directories {
         let read = Self {
             bin: config.bin_dir.cloned().unwrap_or(default.bin),
             config: config.config_dir.cloned().unwrap_or(default.config),
-            certificates: config
-                .certificate_dir
-                .cloned()
-                .unwrap_or(default.certificates),
+            certificates: config.certificate_dir.cloned().unwrap_or(default.certificates),
         };
         for (attribute, path) in read.other_than(&Self::default()) {
             let detail = if config.take_over.is_true() {
@@ -78,7 +72,8 @@ impl Directories {
                 )
             } else if !is_plain_path(path) {
                 format!(
-                    "{path:?} must be an absolute path of letters, digits, '-', '_' and '.', without a trailing slash."
+                    "{path:?} must be an absolute path of letters, digits, '-', '_' and '.', \
+                     without a trailing slash."
                 )
             } else if let Some(top) = UNUSABLE.iter().find(|top| Path::new(path).starts_with(top)) {
                 format!("A member cannot keep these files under {top}. Choose another directory.")
@@ -105,20 +100,12 @@ impl Spec {
 
     /// The path of a member's configuration file.
     pub fn configuration_path(&self, key: &NodeKey) -> String {
-        format!(
-            "{}/{}-conf.yaml",
-            self.directories.config,
-            names::member(&self.name, key)
-        )
+        format!("{}/{}-conf.yaml", self.directories.config, names::member(&self.name, key))
     }
 
     /// The path of a member's certificate and key, without the extension.
     pub fn certificate_stem(&self, key: &NodeKey, role: &str) -> String {
-        format!(
-            "{}/{}-{role}",
-            self.directories.certificates,
-            names::member(&self.name, key)
-        )
+        format!("{}/{}-{role}", self.directories.certificates, names::member(&self.name, key))
     }
 
     /// The path of the key that signs a member's tokens.
@@ -139,10 +126,7 @@ impl Spec {
     /// The link that a unit starts, and its target.
     pub fn binary_link(&self) -> (String, String) {
         let version = &self.version;
-        (
-            format!("{}{version}", self.binary_prefix()),
-            format!("{}/etcd", names::binaries(version)),
-        )
+        (format!("{}{version}", self.binary_prefix()), format!("{}/etcd", names::binaries(version)))
     }
 }
 

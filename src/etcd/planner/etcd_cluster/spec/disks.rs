@@ -29,10 +29,7 @@ pub struct Disks {
 
 impl Default for Disks {
     fn default() -> Self {
-        Self {
-            data: names::HOME.to_owned(),
-            wal: None,
-        }
+        Self { data: names::HOME.to_owned(), wal: None }
     }
 }
 
@@ -40,21 +37,18 @@ impl Default for Disks {
 pub(super) fn is_plain_path(path: &str) -> bool {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let is_plain = |part: &str| !matches!(part, "" | "." | "..") && part.chars().all(is_allowed);
-    path.strip_prefix('/')
-        .is_some_and(|rest| rest.split('/').all(is_plain))
+    path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain))
 }
 
 impl Disks {
     /// Reads `data_dir` and `wal_dir`.
     pub(crate) fn read(data: Option<&str>, wal: Option<&str>, problems: &mut Problems) -> Self {
-        let disks = Self {
-            data: data.unwrap_or(names::HOME).to_owned(),
-            wal: wal.map(str::to_owned),
-        };
+        let disks =
+            Self { data: data.unwrap_or(names::HOME).to_owned(), wal: wal.map(str::to_owned) };
         for (attribute, path) in disks.by_attribute() {
             let why = if !is_plain_path(path) {
-                "must be an absolute path of letters, digits, '-', '_' and '.', without a \
-                 trailing slash"
+                "must be an absolute path of letters, digits, '-', '_' and '.', without a trailing \
+                 slash"
                     .to_owned()
             } else if let Some(top) = UNUSABLE.iter().find(|top| Path::new(path).starts_with(top)) {
                 format!(
@@ -125,14 +119,11 @@ pub struct Paths {
 impl Paths {
     /// The directories that are created for the member and owned by its user.
     pub fn directories(&self) -> Vec<String> {
-        std::iter::once(&self.data)
-            .chain(&self.wal_parent)
-            .cloned()
-            .collect()
+        std::iter::once(&self.data).chain(&self.wal_parent).cloned().collect()
     }
 
-    /// The shell command with which an operator moves the data of a stopped member aside. The directories stay, because
-    /// they may be mount points.
+    /// The shell command with which an operator moves the data of a stopped member aside. The
+    /// directories stay, because they may be mount points.
     pub fn move_aside_command(&self) -> String {
         let directories = self.directories().into_iter();
         let moves = directories.map(|path| format!("mv {path}/* $(mktemp -d {path}.before.XXXX)"));
@@ -141,31 +132,23 @@ impl Paths {
 
     /// The member's `wal-dir`, if the write-ahead log is separate.
     pub fn separate_wal(&self) -> Option<String> {
-        self.wal_parent
-            .as_ref()
-            .map(|parent| format!("{parent}/wal"))
+        self.wal_parent.as_ref().map(|parent| format!("{parent}/wal"))
     }
 
     /// The write-ahead log directory.
     pub fn wal(&self) -> String {
-        self.separate_wal()
-            .unwrap_or_else(|| format!("{}/member/wal", self.data))
+        self.separate_wal().unwrap_or_else(|| format!("{}/member/wal", self.data))
     }
 
     /// The directories that exist once the member has started, one on each of its disks.
     pub fn contents(&self) -> Vec<String> {
-        let database = self
-            .wal_parent
-            .as_ref()
-            .map(|_| format!("{}/member/snap", self.data));
+        let database = self.wal_parent.as_ref().map(|_| format!("{}/member/snap", self.data));
         std::iter::once(self.wal()).chain(database).collect()
     }
 
     /// The first of [`Self::contents`] that is missing on a host.
     pub fn missing(&self, host: &HostFacts) -> Option<String> {
-        self.contents()
-            .into_iter()
-            .find(|path| !host.files.contains_key(path))
+        self.contents().into_iter().find(|path| !host.files.contains_key(path))
     }
 }
 
@@ -180,12 +163,7 @@ mod tests {
             Disks::read(None, Some(path), &mut problems);
             !problems.has_errors()
         };
-        for path in [
-            "/srv/etcd",
-            "/mnt/nvme0.1/wal_a-b",
-            "/etcd",
-            "/var/lib/etcd",
-        ] {
+        for path in ["/srv/etcd", "/mnt/nvme0.1/wal_a-b", "/etcd", "/var/lib/etcd"] {
             assert!(is_taken(path), "{path}");
         }
         for path in [

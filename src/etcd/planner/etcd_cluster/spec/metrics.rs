@@ -56,9 +56,8 @@ impl MetricsAddress {
             Self::All if node.address.is_ipv4() => vec!["0.0.0.0".to_owned()],
             Self::All => vec!["::".to_owned()],
         };
-        let urls = addresses
-            .iter()
-            .map(|address| format!("http://{}", address::host_port(address, port)));
+        let urls =
+            addresses.iter().map(|address| format!("http://{}", address::host_port(address, port)));
         urls.collect::<Vec<_>>().join(",")
     }
 }
@@ -72,11 +71,7 @@ mod tests {
     };
 
     fn metrics(address: &str) -> Config {
-        Config {
-            metrics_port: 2381.into(),
-            metrics_address: address.into(),
-            ..config(1)
-        }
+        Config { metrics_port: 2381.into(), metrics_address: address.into(), ..config(1) }
     }
 
     #[test]
@@ -95,10 +90,7 @@ mod tests {
     #[test]
     fn refuses_an_address_without_a_port_and_unknown_values() {
         let reported = |config: &Config| problems(config).remove(0).summary;
-        let alone = Config {
-            metrics_port: model::Attr::Null,
-            ..metrics("node")
-        };
+        let alone = Config { metrics_port: model::Attr::Null, ..metrics("node") };
         assert_eq!(reported(&alone), "metrics_address requires metrics_port");
         assert_eq!(reported(&metrics("0.0.0.0")), "Invalid metrics address");
     }

@@ -24,14 +24,14 @@ impl Migration {
         !self.endpoints.is_empty()
     }
 
-    /// Whether the old members have no TLS. They cannot send a snapshot to a peer URL with TLS, so the new members use
-    /// none between peers either.
+    /// Whether the old members have no TLS. They cannot send a snapshot to a peer URL with TLS, so
+    /// the new members use none between peers either.
     pub fn is_plaintext(&self) -> bool {
         self.endpoints.iter().any(|url| url.starts_with("http://"))
     }
 
-    /// Whether members accept every certificate of their CA. Those of the old members and their clients lack the
-    /// cluster's names. Members then also keep etcd's default, an enabled gateway.
+    /// Whether members accept every certificate of their CA. Those of the old members and their
+    /// clients lack the cluster's names. Members then also keep etcd's default, an enabled gateway.
     pub(crate) fn accepts_whole_ca(&self) -> bool {
         self.joins() && !self.is_plaintext()
     }

@@ -103,7 +103,8 @@ pub struct Spec {
     pub certificate_scope: Option<String>,
     /// Follows the generated names in certificates, which then have no loopback names.
     pub certificate_domain: Option<String>,
-    /// The common name of the members' client certificates, if it is not the one that clients have by default.
+    /// The common name of the members' client certificates, if it is not the one that clients have
+    /// by default.
     pub admin_user: Option<String>,
     /// The system user that the members run as.
     pub user: String,
@@ -124,7 +125,8 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Whether the provider authenticates as etcd's user root. During a takeover it uses the previous tool's certificates.
+    /// Whether the provider authenticates as etcd's user root. During a takeover it uses the
+    /// previous tool's certificates.
     pub fn is_root(&self) -> bool {
         self.admin_user.is_some() && self.trust != Trust::Kept
     }
@@ -194,10 +196,7 @@ impl Spec {
 
     /// The endpoint that the helper uses to reach the member on its own host.
     pub fn local_endpoint(&self, node: &Node) -> String {
-        address::https(
-            &address::loopback(node.address).to_string(),
-            self.client_port,
-        )
+        address::https(&address::loopback(node.address).to_string(), self.client_port)
     }
 
     /// SHA-256 of the settings that identify a creation, such as its name, nodes and ports.
@@ -208,10 +207,7 @@ impl Spec {
             .map(|(key, node)| format!("{key}={}/{}/{}", node.host, node.address, node.advertise))
             .collect();
         // Restoring different data makes it a different creation.
-        let data = self
-            .restore
-            .as_ref()
-            .map(|restore| format!(" restored from {}", restore.from));
+        let data = self.restore.as_ref().map(|restore| format!(" restored from {}", restore.from));
         let disks = (!self.disks.is_default()).then(|| format!(" in {}", self.disks));
         let joins = match (self.migration.joins(), self.migration.is_plaintext()) {
             (false, _) => "",
@@ -227,13 +223,9 @@ impl Spec {
             data.unwrap_or_default(),
             disks.unwrap_or_default()
         );
-        let directories = self
-            .directories
-            .other_than(&Directories::default())
-            .into_iter();
-        let text = directories.fold(text, |text, (attribute, path)| {
-            format!("{text} {attribute}={path}")
-        });
+        let directories = self.directories.other_than(&Directories::default()).into_iter();
+        let text =
+            directories.fold(text, |text, (attribute, path)| format!("{text} {attribute}={path}"));
         sha256(formats::domain::below(text, self.certificate_domain.as_deref()).as_bytes())
     }
 
@@ -246,10 +238,7 @@ impl Spec {
     /// The ports, each with the attribute that sets it.
     pub fn ports_by_attribute(&self) -> Vec<(AttributeName, u16)> {
         let metrics = self.metrics_port.map(|port| (Config::METRICS_PORT, port));
-        let always = [
-            (Config::CLIENT_PORT, self.client_port),
-            (Config::PEER_PORT, self.peer_port),
-        ];
+        let always = [(Config::CLIENT_PORT, self.client_port), (Config::PEER_PORT, self.peer_port)];
         let plaintext = self.migration.plaintext_client_port;
         let plaintext = plaintext.map(|port| (Config::PLAINTEXT_CLIENT_PORT, port));
         always.into_iter().chain(metrics).chain(plaintext).collect()

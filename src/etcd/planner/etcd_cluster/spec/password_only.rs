@@ -16,16 +16,15 @@ pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
         return true;
     }
     let mut refuse = |summary: &str, cause: &str, hint: &str| {
-        problems
-            .error(ATTRIBUTE, format!("{ATTRIBUTE} {summary}"), cause)
-            .hint(hint);
+        problems.error(ATTRIBUTE, format!("{ATTRIBUTE} {summary}"), cause).hint(hint);
     };
     if !spec.is_root() {
         refuse(
             "requires authentication",
             "Without a certificate, only etcd's authentication protects the data.",
             &format!(
-                "First apply admin_user = \"root\" and an etcd_rbac, without take_over. Then set {ATTRIBUTE}."
+                "First apply admin_user = \"root\" and an etcd_rbac, without take_over. Then set \
+                 {ATTRIBUTE}."
             ),
         );
     }
@@ -46,12 +45,10 @@ pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
     if let Some(line) = version::line(&spec.version).filter(|line| spec.version.patch < line.floor)
     {
         refuse(
+            &format!("requires etcd {} or later", Version::new(3, line.minor, line.floor)),
             &format!(
-                "requires etcd {} or later",
-                Version::new(3, line.minor, line.floor)
-            ),
-            &format!(
-                "Anyone who can reach the client port could exploit the vulnerabilities of etcd {}: {}.",
+                "Anyone who can reach the client port could exploit the vulnerabilities of etcd \
+                 {}: {}.",
                 spec.version, line.advisories
             ),
             &format!("Upgrade to {} first.", line.newest_version()),
@@ -68,7 +65,8 @@ pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
         if spec.options.get(option).trim_matches('"') == value {
             refuse(
                 &format!("cannot be set together with {option} = \"{value}\""),
-                "With this option, etcd serves diagnostic data below /debug/ to clients that have not logged in.",
+                "With this option, etcd serves diagnostic data below /debug/ to clients that have \
+                 not logged in.",
                 &format!("Remove {option} from extra_options."),
             );
         }

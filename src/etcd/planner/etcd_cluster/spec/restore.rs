@@ -27,10 +27,7 @@ impl Restore {
     pub(super) fn read(config: &Config) -> Option<Self> {
         let block = config.restore.known()?;
         Some(Self {
-            from: config
-                .restored_from
-                .cloned()
-                .or_else(|| block.from.cloned())?,
+            from: config.restored_from.cloned().or_else(|| block.from.cloned())?,
             trigger: block.trigger.cloned(),
             lost_nodes: block.gone_nodes.to_vec(),
             scope: None,
@@ -44,9 +41,7 @@ impl Restore {
 
     /// Whether a node's host is permanently lost.
     pub(crate) fn is_lost(&self, key: &NodeKey) -> bool {
-        self.lost_nodes
-            .iter()
-            .any(|lost_nodes| lost_nodes == key.as_str())
+        self.lost_nodes.iter().any(|lost_nodes| lost_nodes == key.as_str())
     }
 }
 

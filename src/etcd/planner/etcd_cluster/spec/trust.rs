@@ -47,11 +47,7 @@ pub(crate) fn roots_path(cluster: &Name) -> String {
 /// The server name that corresponds to `client_name`. Empty if clients verify members with the
 /// previous tool's roots, because its certificates have no such name.
 pub fn server_name(client_name: &str, ca_file: &str) -> String {
-    if ca_file.ends_with(ROOTS) {
-        String::new()
-    } else {
-        role::server_name(client_name)
-    }
+    if ca_file.ends_with(ROOTS) { String::new() } else { role::server_name(client_name) }
 }
 
 /// Builds the bundle from the previous tool's roots and the root of the cluster's CA. Everything
@@ -93,25 +89,13 @@ mod tests {
             format!("-----BEGIN {what}-----\n{text}\n-----END {what}-----\n")
         };
         let previous = [
-            format!(
-                "# peers\n{}{}",
-                pem("CERTIFICATE", "a"),
-                pem("PRIVATE KEY", "secret")
-            ),
+            format!("# peers\n{}{}", pem("CERTIFICATE", "a"), pem("PRIVATE KEY", "secret")),
             pem("CERTIFICATE", "a"),
             "root:x:0:0".to_owned(),
         ];
         let cluster = Name::parse("k8s").expect("a name");
-        let file = roots(
-            &cluster,
-            &previous,
-            &pem("CERTIFICATE", "b"),
-            &BTreeSet::new(),
-        );
-        assert_eq!(
-            file.content,
-            pem("CERTIFICATE", "a") + &pem("CERTIFICATE", "b")
-        );
+        let file = roots(&cluster, &previous, &pem("CERTIFICATE", "b"), &BTreeSet::new());
+        assert_eq!(file.content, pem("CERTIFICATE", "a") + &pem("CERTIFICATE", "b"));
         let name = "k8s.client.etcd.internal";
         assert_eq!(server_name(name, &file.path), "");
         assert_eq!(server_name(name, "/etc/ca.crt"), "k8s.server.etcd.internal");

@@ -57,12 +57,7 @@ impl Spec {
             check_roles(name, config, problems);
         }
         check_member_count(config.common.nodes.len(), problems);
-        let client_port = port(
-            Config::CLIENT_PORT,
-            config.client_port.cloned(),
-            2379,
-            problems,
-        );
+        let client_port = port(Config::CLIENT_PORT, config.client_port.cloned(), 2379, problems);
         let peer_port = port(Config::PEER_PORT, config.peer_port.cloned(), 2380, problems);
         let metrics_port = config
             .metrics_port
@@ -80,9 +75,8 @@ impl Spec {
             [client_port, peer_port, metrics_port, plaintext_port],
             problems,
         );
-        let options = version
-            .as_ref()
-            .map(|version| Options::read(&config.options, version, problems));
+        let options =
+            version.as_ref().map(|version| Options::read(&config.options, version, problems));
         let defragmentation_hour = read_hour(config.defragmentation_hour.cloned(), problems);
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         let directories = Directories::read(config, problems);
@@ -92,10 +86,7 @@ impl Spec {
         check_admin_user(config.admin_user.as_deref(), problems);
         let adoption = read_adoption(config, problems);
         let (is_password_only, client_names) = read_admission(config, problems);
-        let user = config
-            .user
-            .cloned()
-            .unwrap_or_else(|| names::GROUP.to_owned());
+        let user = config.user.cloned().unwrap_or_else(|| names::GROUP.to_owned());
         check_user(&user, problems);
         trusted_roots.check(&issuer, problems);
         if problems.has_errors() {
@@ -131,11 +122,7 @@ impl Spec {
             archives: archives.clone().of_cluster(config.release_sha256.to_map()),
             restore: Restore::read(config),
             issuer,
-            trust: if config.take_over.is_true() {
-                Trust::Kept
-            } else {
-                Trust::Issuer
-            },
+            trust: if config.take_over.is_true() { Trust::Kept } else { Trust::Issuer },
             adoption,
             migration,
             record: String::new(),
@@ -151,8 +138,7 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
                 Common::NAME,
                 "Invalid name",
                 format!(
-                    "{error}. The name is a permanent part of unit names, paths and \
-                         certificates."
+                    "{error}. The name is a permanent part of unit names, paths and certificates."
                 ),
             );
         })
@@ -161,9 +147,20 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
 
 fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
     if let Some(name) = name.filter(|name| *name != formats::role::ROOT_USER) {
-        problems.error(Config::ADMIN_USER, "Invalid admin_user", format!("The provider cannot authenticate as {name:?}, because a client certificate could have that name, and the \
-                 user could be deleted or be missing from a restored backup.")).hint("Set admin_user = \"root\". Every cluster \
-                 with authentication has this user, and its password is not needed.");
+        problems
+            .error(
+                Config::ADMIN_USER,
+                "Invalid admin_user",
+                format!(
+                    "The provider cannot authenticate as {name:?}, because a client certificate \
+                     could have that name, and the user could be deleted or be missing from a \
+                     restored backup."
+                ),
+            )
+            .hint(
+                "Set admin_user = \"root\". Every cluster with authentication has this user, and \
+                 its password is not needed.",
+            );
     }
 }
 
@@ -263,8 +260,8 @@ fn check_member_count(nodes: usize, problems: &mut Problems) {
             Common::NODES,
             "Too many members",
             format!(
-                "The configuration has {nodes} nodes, but the limit is {MAX_MEMBERS}, because every write \
-                 must be replicated to a majority of the members."
+                "The configuration has {nodes} nodes, but the limit is {MAX_MEMBERS}, because \
+                 every write must be replicated to a majority of the members."
             ),
         );
     } else if nodes > 7 {
@@ -297,8 +294,8 @@ fn port(
     port
 }
 
-/// Refuses duplicates among the effective client, peer, metrics and plaintext ports (in that order).
-/// The error points to the last attribute that the user set.
+/// Refuses duplicates among the effective client, peer, metrics and plaintext ports (in that
+/// order). The error points to the last attribute that the user set.
 fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut Problems) {
     let named = [
         (Config::CLIENT_PORT, &config.client_port),
@@ -310,11 +307,7 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut
         let mut earlier = named.iter().zip(ports).take(index);
         let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
         if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
-            let place = if written.known().is_some() {
-                name
-            } else {
-                other
-            };
+            let place = if written.known().is_some() { name } else { other };
             problems.error(
                 *place,
                 "Ports must differ",
@@ -333,11 +326,7 @@ fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
              wal_dir after you have removed take_over.",
         );
     }
-    Disks::read(
-        config.data_dir.as_deref(),
-        config.wal_dir.as_deref(),
-        problems,
-    )
+    Disks::read(config.data_dir.as_deref(), config.wal_dir.as_deref(), problems)
 }
 
 /// Validates `defragmentation_hour`.
@@ -371,10 +360,7 @@ fn check_scope(config: &Config, problems: &mut Problems) {
 }
 
 fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
-    let (endpoints, joins) = (
-        config.join_endpoints.to_vec(),
-        !config.join_endpoints.is_null(),
-    );
+    let (endpoints, joins) = (config.join_endpoints.to_vec(), !config.join_endpoints.is_null());
     if joins {
         check_endpoints(&endpoints, problems);
     } else if !config.clients_moved.is_null() {
@@ -393,19 +379,10 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
     // Both depend on the names that such members do not check.
     let checks_no_names = migration.accepts_whole_ca();
     let conflicts = [
-        (
-            Config::TAKE_OVER,
-            config.take_over.is_true() && migration.joins(),
-        ),
+        (Config::TAKE_OVER, config.take_over.is_true() && migration.joins()),
         (Config::RESTORE, !config.restore.is_null() && is_unfinished),
-        (
-            Config::HTTP_GATEWAY,
-            config.http_gateway.is_true() && checks_no_names,
-        ),
-        (
-            Config::DEFRAGMENTATION_HOUR,
-            !config.defragmentation_hour.is_null() && checks_no_names,
-        ),
+        (Config::HTTP_GATEWAY, config.http_gateway.is_true() && checks_no_names),
+        (Config::DEFRAGMENTATION_HOUR, !config.defragmentation_hour.is_null() && checks_no_names),
     ];
     for (attribute, _) in conflicts.into_iter().filter(|(_, is_set)| *is_set) {
         problems.error(
@@ -422,11 +399,7 @@ fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::Cli
     use super::ClientNames::{Any, Verified};
 
     let Some(named) = config.client_admission.as_deref() else {
-        let names = if config.verify_client_name.known() == Some(&false) {
-            Any
-        } else {
-            Verified
-        };
+        let names = if config.verify_client_name.known() == Some(&false) { Any } else { Verified };
         return (config.password_only_clients.is_true(), names);
     };
     for (alias, value) in [
@@ -448,19 +421,13 @@ fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::Cli
             format!("Use \"cluster\", \"ca\" or \"password\" instead of {named:?}."),
         );
     }
-    (
-        named == "password",
-        if named == "ca" { Any } else { Verified },
-    )
+    (named == "password", if named == "ca" { Any } else { Verified })
 }
 
-/// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted the others, so their plans warn.
+/// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted
+/// the others, so their plans warn.
 fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> bool {
-    if let Some(flaw) = spec
-        .access()
-        .flaw()
-        .filter(|_| !config.client_admission.is_null())
-    {
+    if let Some(flaw) = spec.access().flaw().filter(|_| !config.client_admission.is_null()) {
         let alias = if spec.is_password_only {
             "password_only_clients = true"
         } else {
@@ -470,20 +437,15 @@ fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> boo
             "{} To accept this combination, replace client_admission with {alias}.",
             flaw.hint
         );
-        problems
-            .error(Config::CLIENT_ADMISSION, flaw.summary, flaw.cause)
-            .hint(hint);
+        problems.error(Config::CLIENT_ADMISSION, flaw.summary, flaw.cause).hint(hint);
         return false;
     }
     password_only::is_valid(spec, problems)
 }
 
 fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
-    let sets_gateway = config
-        .options
-        .extra_options
-        .entries()
-        .any(|(name, _)| name.ends_with(GATEWAY));
+    let sets_gateway =
+        config.options.extra_options.entries().any(|(name, _)| name.ends_with(GATEWAY));
     if config.http_gateway.is_true() && config.take_over.is_true() {
         problems.error(
             Config::HTTP_GATEWAY,
@@ -522,17 +484,13 @@ pub(crate) fn check_user(user: &str, problems: &mut Problems) {
             Config::USER,
             "Invalid user",
             format!(
-                "\"{user}\" is not a valid system user name. Use 1 to {} lowercase \
-                 letters, digits, hyphens and underscores, starting with a letter.",
+                "\"{user}\" is not a valid system user name. Use 1 to {} lowercase letters, \
+                 digits, hyphens and underscores, starting with a letter.",
                 system_user::LONGEST
             ),
         );
     } else if user == "root" {
-        problems.error(
-            Config::USER,
-            "Members do not run as root",
-            system_user::ROOT_RISK,
-        );
+        problems.error(Config::USER, "Members do not run as root", system_user::ROOT_RISK);
     }
 }
 

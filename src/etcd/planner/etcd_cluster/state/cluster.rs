@@ -83,11 +83,7 @@ impl<'a> ClusterState<'a> {
         Self {
             desired,
             observed: Arc::clone(facts),
-            members: Arc::new(
-                keys.into_iter()
-                    .map(|key| (key.clone(), member(key)))
-                    .collect(),
-            ),
+            members: Arc::new(keys.into_iter().map(|key| (key.clone(), member(key))).collect()),
             has_member_list: list.is_some(),
             is_bootstrapped: observed.bootstrapped(),
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
@@ -99,19 +95,17 @@ impl<'a> ClusterState<'a> {
 
     /// The state that is expected once `step` has succeeded.
     ///
-    /// Only the preview depends on it. Every step that changes the state ends its wave, and an apply observes the
-    /// cluster again before the next one.
+    /// Only the preview depends on it. Every step that changes the state ends its wave, and an
+    /// apply observes the cluster again before the next one.
     pub(crate) fn after(&self, step: &Step) -> Self {
         let mut next = match step {
-            // A join adds no entry to the list, because the ID is not known yet. So the member that it replaces keeps its
-            // entry too, and the number of voters stays right.
+            // A join adds no entry to the list, because the ID is not known yet. So the member that
+            // it replaces keeps its entry too, and the number of voters stays right.
             Step::RetireMember { .. } if !self.recovering.is_empty() => self.clone(),
             Step::RetireMember { member_id, .. }
-            | Step::RemoveMember {
-                member_id,
-                why: Removal::Corrupt,
-                ..
-            } => self.with_facts(self.observed.without_members(|id| id == *member_id)),
+            | Step::RemoveMember { member_id, why: Removal::Corrupt, .. } => {
+                self.with_facts(self.observed.without_members(|id| id == *member_id))
+            }
             Step::DisarmCorrupt { .. } => {
                 let mut observed = Observed::clone(&self.observed);
                 for etcd in observed.answers_mut() {
@@ -119,7 +113,8 @@ impl<'a> ClusterState<'a> {
                 }
                 self.with_facts(observed)
             }
-            // How much it frees is unknown. Assuming that it is enough makes the plan announce the defragmentations.
+            // How much it frees is unknown. Assuming that it is enough makes the plan announce the
+            // defragmentations.
             Step::Compact { .. } => {
                 let mut observed = Observed::clone(&self.observed);
                 for etcd in observed.answers_mut() {
@@ -153,11 +148,7 @@ impl<'a> ClusterState<'a> {
 
     /// The role of a node in the member list.
     pub(crate) fn standing(&self, key: &NodeKey) -> Standing<'_> {
-        match self
-            .members
-            .get(key)
-            .and_then(|member| member.entry.as_ref())
-        {
+        match self.members.get(key).and_then(|member| member.entry.as_ref()) {
             Some(entry) if entry.is_learner => Standing::Learner(entry),
             Some(entry) => Standing::Voter(entry),
             None if self.has_member_list => Standing::Absent,
@@ -173,9 +164,7 @@ impl<'a> ClusterState<'a> {
 
     /// Whether the member of a node was observed to vote and to see a quorum.
     pub(crate) fn is_healthy(&self, key: &NodeKey) -> bool {
-        self.members
-            .get(key)
-            .is_some_and(|member| member.is_healthy)
+        self.members.get(key).is_some_and(|member| member.is_healthy)
     }
 
     /// The configured nodes whose members are healthy.
@@ -200,8 +189,7 @@ impl<'a> ClusterState<'a> {
 
     /// Whether the member of a node runs another etcd version than the desired one.
     pub(crate) fn runs_other_version(&self, key: &NodeKey) -> bool {
-        self.version(key)
-            .is_some_and(|version| version != self.desired.version)
+        self.version(key).is_some_and(|version| version != self.desired.version)
     }
 
     /// The step that enables or cancels a downgrade, if one is due.
@@ -214,8 +202,8 @@ impl<'a> ClusterState<'a> {
         self.is_bootstrapped
     }
 
-    /// Whether the other members already form a cluster that this one must join, once the bootstrap is recorded. It has
-    /// been removed, or has lost the data that it served.
+    /// Whether the other members already form a cluster that this one must join, once the bootstrap
+    /// is recorded. It has been removed, or has lost the data that it served.
     pub(crate) fn is_late_for_bootstrap(&self, key: &NodeKey) -> bool {
         match self.standing(key) {
             Standing::Absent => true,

@@ -1,8 +1,8 @@
 //! The CORRUPT alarm: members have different data, and the cluster refuses all writes.
 //!
-//! etcd 3.5 does not report which member is corrupt (`corrupt.go`), so all hashes are compared, and the data of a
-//! quorum is authoritative. The other members are removed, the alarm is disarmed, and they rejoin. Their data is moved
-//! aside.
+//! etcd 3.5 does not report which member is corrupt (`corrupt.go`), so all hashes are compared, and
+//! the data of a quorum is authoritative. The other members are removed, the alarm is disarmed, and
+//! they rejoin. Their data is moved aside.
 
 use crate::{
     etcd_cluster::{
@@ -24,7 +24,8 @@ pub(crate) struct Verdict<'a> {
     corrupt: Vec<(&'a NodeKey, u64)>,
 }
 
-/// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data cannot be checked.
+/// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data
+/// cannot be checked.
 pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     if !raised(state).iter().any(|(_, kind)| kind == ALARM)
         || !state.unknown_members().is_empty()
@@ -33,9 +34,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
         return None;
     }
     let hash = |key: &NodeKey| {
-        let etcd = state
-            .member(key)
-            .filter(|etcd| !etcd.data_hash.is_empty())?;
+        let etcd = state.member(key).filter(|etcd| !etcd.data_hash.is_empty())?;
         let votes =
             matches!(state.standing(key), Standing::Voter(member) if member.id == etcd.member_id);
         (votes && state.is_healthy(key)).then_some((etcd.cluster_id, &etcd.data_hash))
@@ -78,19 +77,10 @@ impl Verdict<'_> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
             let (node, to) = (key.clone(), self.sound.clone());
-            steps.extend(state.leads(key).then(|| Step::MoveLeader {
-                node: node.clone(),
-                to,
-            }));
-            steps.push(Step::RemoveMember {
-                node,
-                member_id,
-                why: Removal::Corrupt,
-            });
+            steps.extend(state.leads(key).then(|| Step::MoveLeader { node: node.clone(), to }));
+            steps.push(Step::RemoveMember { node, member_id, why: Removal::Corrupt });
         }
-        steps.push(Step::DisarmCorrupt {
-            node: self.sound.clone(),
-        });
+        steps.push(Step::DisarmCorrupt { node: self.sound.clone() });
         steps
     }
 }

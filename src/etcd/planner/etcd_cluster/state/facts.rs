@@ -1,4 +1,5 @@
-//! The facts that a [`ClusterState`] exposes. A method without documentation is described in `observed` or `membership`.
+//! The facts that a [`ClusterState`] exposes. A method without documentation is described in
+//! `observed` or `membership`.
 
 use std::{borrow::Cow, collections::BTreeSet};
 
@@ -38,9 +39,7 @@ impl<'a> ClusterState<'a> {
 
     /// The systemd unit of a node's member.
     pub(crate) fn unit(&self, key: &NodeKey) -> Option<&UnitFact> {
-        self.host(key)?
-            .units
-            .get(&names::unit(&self.desired.name, key))
+        self.host(key)?.units.get(&names::unit(&self.desired.name, key))
     }
 
     /// Whether that unit is running, or is being started.
@@ -152,20 +151,17 @@ impl<'a> ClusterState<'a> {
         manifest.is_some_and(|manifest| manifest.started_with.is_empty())
     }
 
-    /// Whether the cluster is only adopted: another tool runs its members, and no apply has started to stop one.
+    /// Whether the cluster is only adopted: another tool runs its members, and no apply has started
+    /// to stop one.
     pub(crate) fn is_adopted(&self) -> bool {
-        let mut manifests = self
-            .observed
-            .hosts
-            .keys()
-            .filter_map(|key| self.manifest(key))
-            .peekable();
+        let mut manifests =
+            self.observed.hosts.keys().filter_map(|key| self.manifest(key)).peekable();
         manifests.peek().is_some()
             && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
     }
 
-    /// Whether a node's member reports a different cluster ID than the quorum does, because its data predates a
-    /// restore.
+    /// Whether a node's member reports a different cluster ID than the quorum does, because its
+    /// data predates a restore.
     pub(crate) fn is_outdated(&self, key: &NodeKey) -> bool {
         let mut others = self.observed_nodes().filter_map(|other| self.member(other));
         let now = others.find(|etcd| etcd.linearizable);
@@ -174,7 +170,8 @@ impl<'a> ClusterState<'a> {
             .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
     }
 
-    /// Whether a node's member cannot run with its data, as after its disk was reverted to a snapshot.
+    /// Whether a node's member cannot run with its data, as after its disk was reverted to a
+    /// snapshot.
     pub(crate) fn has_stale_data(&self, key: &NodeKey) -> bool {
         !self.is_healthy(key)
             && self

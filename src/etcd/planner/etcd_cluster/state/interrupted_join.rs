@@ -1,8 +1,10 @@
-//! Members that an interrupted apply added, and whose nodes were then removed from the configuration.
+//! Members that an interrupted apply added, and whose nodes were then removed from the
+//! configuration.
 //!
-//! Before a new node joins, the other hosts record its peer URL, which distinguishes its member from one that an
-//! operator added. They do the same before a peer URL changes, because the state does not have the new URL either.
-//! Removals are recorded too, which distinguishes an interrupted scale-down from a split brain.
+//! Before a new node joins, the other hosts record its peer URL, which distinguishes its member
+//! from one that an operator added. They do the same before a peer URL changes, because the state
+//! does not have the new URL either. Removals are recorded too, which distinguishes an interrupted
+//! scale-down from a split brain.
 
 use crate::{
     etcd_cluster::{
@@ -14,8 +16,8 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new`, changes a peer URL,
-/// removes a node, or adds a removed node again.
+/// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new`,
+/// changes a peer URL, removes a node, or adds a removed node again.
 pub fn notes_before<'a>(
     step: &Step,
     desired: &'a Desired,
@@ -39,27 +41,17 @@ pub fn notes_before<'a>(
         let before = manifest.removed.clone();
         manifest.removed.retain(|url| !is_listed(url));
         match step {
-            Step::RetireMember {
-                node, member_id, ..
-            } if !desired.nodes.contains_key(node) => {
+            Step::RetireMember { node, member_id, .. } if !desired.nodes.contains_key(node) => {
                 let leaving = listed.iter().filter(|member| member.id == *member_id);
-                manifest
-                    .removed
-                    .extend(leaving.flat_map(|member| member.peer_urls.clone()));
+                manifest.removed.extend(leaving.flat_map(|member| member.peer_urls.clone()));
             }
             Step::AddLearner { node } => {
-                manifest
-                    .removed
-                    .remove(&desired.peer_url(&desired.nodes[node]));
+                manifest.removed.remove(&desired.peer_url(&desired.nodes[node]));
             }
             _ => {}
         }
         if let Some(node) = entering {
-            let urls = if is_new(node) {
-                &mut manifest.added
-            } else {
-                &mut manifest.entered
-            };
+            let urls = if is_new(node) { &mut manifest.added } else { &mut manifest.entered };
             urls.retain(|url, _| is_listed(url));
             urls.insert(desired.peer_url(&desired.nodes[node]), node.clone());
         }
@@ -80,9 +72,7 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
         host: host.to_owned(),
         peer_url: peer_url.clone(),
         client_url: format!("https://{host}:{}", state.desired.client_port),
-        is_live: state
-            .hosts()
-            .any(|host| host.healthy_remote_voters.contains(&member.id)),
+        is_live: state.hosts().any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })
 }
@@ -90,7 +80,5 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
 /// The members that an apply added and that `desired` does not contain.
 pub fn added(state: &ClusterState<'_>) -> Vec<Former> {
     let unknown = state.unknown_members().into_iter();
-    unknown
-        .filter_map(|member| as_added(state, member))
-        .collect()
+    unknown.filter_map(|member| as_added(state, member)).collect()
 }

@@ -1,7 +1,7 @@
 //! The provider's permissions when etcd authentication (RBAC) is enabled.
 //!
-//! etcd takes the user from the common name of the client certificate (`AuthInfoFromTLS`). Changing members and moving
-//! the leader require the `root` role (`IsAdminPermitted`).
+//! etcd takes the user from the common name of the client certificate (`AuthInfoFromTLS`). Changing
+//! members and moving the leader require the `root` role (`IsAdminPermitted`).
 
 use std::collections::BTreeSet;
 
@@ -14,11 +14,14 @@ use crate::{
 };
 
 /// The consequence of the commands that [`denied`] gives, and the alternative.
-pub(crate) const GRANT_CAVEAT: &str = "The grant makes every client whose certificate has that common name an etcd root user, \
-    which can read and write all keys and run `auth disable`. To avoid this, set admin_user = \"root\" instead, which takes \
-    effect unless take_over is set.";
+pub(crate) const GRANT_CAVEAT: &str = "The grant makes every client whose certificate has that \
+                                       common name an etcd root user, which can read and write all \
+                                       keys and run `auth disable`. To avoid this, set admin_user \
+                                       = \"root\" instead, which takes effect unless take_over is \
+                                       set.";
 
-/// Why the provider cannot change members, and the commands that grant access. `None` if it has access, or gets it with the certificates that an apply issues first.
+/// Why the provider cannot change members, and the commands that grant access. `None` if it has
+/// access, or gets it with the certificates that an apply issues first.
 pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
     let desired = state.desired;
     if desired.is_root() {
@@ -26,40 +29,32 @@ pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
     }
     let members = state.hosts();
     let members = members.filter_map(|host| host.etcd.as_ref());
-    let denied = members
-        .filter(|etcd| !etcd.denied.is_empty())
-        .collect::<Vec<_>>();
+    let denied = members.filter(|etcd| !etcd.denied.is_empty()).collect::<Vec<_>>();
     let own = common_name(&desired.name, Role::Client);
     let users: BTreeSet<&str> = if desired.trust == Trust::Kept {
         // The previous tool's certificates often have another name on each host.
-        denied
-            .iter()
-            .map(|etcd| etcd.presented_name.as_str())
-            .collect()
+        denied.iter().map(|etcd| etcd.presented_name.as_str()).collect()
     } else {
         [own.as_str()].into()
     };
-    Some(explain(
-        &users.into_iter().collect::<Vec<_>>(),
-        &denied.first()?.denied,
-    ))
+    Some(explain(&users.into_iter().collect::<Vec<_>>(), &denied.first()?.denied))
 }
 
-/// Why etcd answers `denied` to certificates with these common names, and the commands that grant them access.
+/// Why etcd answers `denied` to certificates with these common names, and the commands that grant
+/// them access.
 pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
     if users.contains(&"") || denied.contains("user name is empty") {
         return [
-            "authentication is enabled, and etcd derives no user from the certificate that the provider presents".to_owned(),
-            "set client-cert-auth to true on every member, and name a certificate with the common name of a root user in \
-             take_over_credentials"
+            "authentication is enabled, and etcd derives no user from the certificate that the \
+             provider presents"
+                .to_owned(),
+            "set client-cert-auth to true on every member, and name a certificate with the common \
+             name of a root user in take_over_credentials"
                 .to_owned(),
         ];
     }
     let is_missing = denied.contains("not found");
-    let users = users
-        .iter()
-        .map(|user| shell::quote(user))
-        .collect::<Vec<_>>();
+    let users = users.iter().map(|user| shell::quote(user)).collect::<Vec<_>>();
     let commands = users.iter().map(|user| {
         let grant = format!("`etcdctl user grant-role {user} root`");
         if is_missing {
@@ -71,18 +66,16 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
     let names = users.join(" or ");
     let why = if is_missing {
         format!(
-            "authentication is enabled, and etcd has no user {names}, which the provider authenticates as"
+            "authentication is enabled, and etcd has no user {names}, which the provider \
+             authenticates as"
         )
     } else {
         format!(
-            "authentication is enabled, and the etcd user {names}, which the provider authenticates as, lacks the root role \
-             ({denied})"
+            "authentication is enabled, and the etcd user {names}, which the provider \
+             authenticates as, lacks the root role ({denied})"
         )
     };
-    [
-        why,
-        format!("run {}", commands.collect::<Vec<_>>().join("; ")),
-    ]
+    [why, format!("run {}", commands.collect::<Vec<_>>().join("; "))]
 }
 
 /// Warns in advance that a failed member could not be replaced.
@@ -92,16 +85,26 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         let later = if desired.trust == Trust::Kept {
             let own = common_name(&desired.name, Role::Client);
             format!(
-                " After converging, backups and timers authenticate as {own}, which needs the role too."
+                " After converging, backups and timers authenticate as {own}, which needs the \
+                 role too."
             )
         } else {
             String::new()
         };
-        problems.warning(Path::NONE, format!(
-                "Cluster {}: the provider lacks permission to change members",
-                desired.name
-            ), format!("{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
-                 can be taken.", why.replacen('a', "A", 1))).hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}"));
+        problems
+            .warning(
+                Path::NONE,
+                format!(
+                    "Cluster {}: the provider lacks permission to change members",
+                    desired.name
+                ),
+                format!(
+                    "{}. Until this is fixed, members cannot be added, removed or replaced, and \
+                     no pre-upgrade snapshot can be taken.",
+                    why.replacen('a', "A", 1)
+                ),
+            )
+            .hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}"));
     }
 }
 
@@ -157,7 +160,8 @@ mod tests {
         let detail = &problems.0[0].detail();
         for part in [
             "etcd has no user 'etcd server' or member-1, which",
-            "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 --no-password`",
+            "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 \
+             --no-password`",
             "backups and timers authenticate as k8s.client.etcd.internal",
         ] {
             assert!(detail.contains(part), "{detail}");
@@ -211,7 +215,11 @@ mod tests {
         silence(&mut facts, "1");
         etcd_mut(&mut facts, "1").denied = "etcdserver: user name not found".to_owned();
         expect![].assert_eq(&planned(&desired, &facts));
-        expect!["0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: user name not found)"].assert_eq(&status(&ClusterState::new(&desired, &facts)));
+        expect![
+            "0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: \
+             user name not found)"
+        ]
+        .assert_eq(&status(&ClusterState::new(&desired, &facts)));
         let mut configured = desired.clone();
         configured.options.set("snapshot-count", "20000");
         expect![[r#"

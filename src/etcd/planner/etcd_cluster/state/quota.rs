@@ -21,8 +21,19 @@ pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: 
         (size >= quota).then_some((key, size))
     });
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
-        problems.error(attribute_of("quota-backend-bytes"), "Database exceeds the new quota", format!("The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
-                 changed.", state.desired.label(key), mebibytes(size), mebibytes(quota))).hint("Compact and defragment the database first, or set a larger quota.");
+        problems
+            .error(
+                attribute_of("quota-backend-bytes"),
+                "Database exceeds the new quota",
+                format!(
+                    "The database of {} is {}, and the quota would be {}, so etcd would refuse \
+                     all writes. Nothing was changed.",
+                    state.desired.label(key),
+                    mebibytes(size),
+                    mebibytes(quota)
+                ),
+            )
+            .hint("Compact and defragment the database first, or set a larger quota.");
     }
 }
 
@@ -50,11 +61,7 @@ mod tests {
             after.options.set("quota-backend-bytes", quota.to_string());
             let mut problems = Problems::default();
             check_quota(&before, &ClusterState::new(&after, &facts), &mut problems);
-            problems
-                .0
-                .into_iter()
-                .map(|problem| problem.detail())
-                .next()
+            problems.0.into_iter().map(|problem| problem.detail()).next()
         };
         assert_eq!(error(64 << 20), None);
         let error = error(4 << 20).expect("refused");

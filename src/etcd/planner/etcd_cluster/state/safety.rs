@@ -18,8 +18,9 @@ use crate::{
     observation::facts::EtcdFact,
 };
 
-/// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait for are healthy. Such
-/// steps end their waves, so an apply always decides this on a fresh observation.
+/// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait
+/// for are healthy. Such steps end their waves, so an apply always decides this on a fresh
+/// observation.
 ///
 /// # Errors
 /// [`Unsafe`] with the reason. At most one voter may be down, because two facts that are each old
@@ -64,11 +65,10 @@ fn check_quorum_without(
     // Count by member ID: one member may answer for two nodes, including the one being disrupted.
     let known = |key: &NodeKey| state.member(key).map(|etcd| etcd.member_id);
     let own = known(node);
-    let (counted, recovering_only): (Vec<_>, Vec<_>) = healthy
-        .iter()
-        .map(|key| known(key))
-        .partition(Option::is_some);
-    // Former members vote until they are removed. They count only when repairing a member that is already down.
+    let (counted, recovering_only): (Vec<_>, Vec<_>) =
+        healthy.iter().map(|key| known(key)).partition(Option::is_some);
+    // Former members vote until they are removed. They count only when repairing a member that is
+    // already down.
     let former = healthy_former(state).filter(|_| !state.is_healthy(node));
     let old = state.serving_old_members();
     let counted: BTreeSet<_> = counted
@@ -78,14 +78,12 @@ fn check_quorum_without(
         .filter(|id| *id != own)
         .collect();
     // A single member must be disruptable, or it could never be changed.
-    if state
-        .quorum()
-        .allows_disruption(counted.len() + recovering_only.len())
-    {
+    if state.quorum().allows_disruption(counted.len() + recovering_only.len()) {
         return Ok(());
     }
     if let Some(exceptions) = &state.desired.change.exceptions {
-        // This causes an outage, but no node could join before the restart. The member's return must restore quorum.
+        // This causes an outage, but no node could join before the restart. The member's return
+        // must restore quorum.
         let is_expected = |key: &&NodeKey| exceptions.without.contains(*key);
         let mut unknown = state.unknown_members().into_iter();
         let is_enough = counted.len() + recovering_only.len() + 1 >= state.quorum().size();
@@ -94,18 +92,13 @@ fn check_quorum_without(
         }
     }
     if voters == 2 && rest.is_empty() {
-        return Err(Unsafe::Pair {
-            node: state.desired.label(node),
-        });
+        return Err(Unsafe::Pair { node: state.desired.label(node) });
     }
     let mut reasons: Vec<String> = rest
         .iter()
         .map(|key| {
             if state.is_healthy(key) {
-                format!(
-                    "{} is not a voter in the member list",
-                    state.desired.label(key)
-                )
+                format!("{} is not a voter in the member list", state.desired.label(key))
             } else {
                 why_not_healthy(state, key)
             }
@@ -123,7 +116,8 @@ fn check_quorum_without(
     })
 }
 
-/// A member that was removed a moment ago can still have responded with quorum, because hosts are not observed atomically.
+/// A member that was removed a moment ago can still have responded with quorum, because hosts are
+/// not observed atomically.
 fn is_healthy_voter(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.is_healthy(key) && matches!(state.standing(key), Standing::Voter(_) | Standing::Unknown)
 }
@@ -153,18 +147,15 @@ pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Un
     })
 }
 
-/// Requires that all healthy members report the same cluster and leader, and that there is no CORRUPT alarm.
+/// Requires that all healthy members report the same cluster and leader, and that there is no
+/// CORRUPT alarm.
 pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe> {
-    let views: BTreeSet<(u64, u64)> = healthy(state)
-        .map(|etcd| (etcd.cluster_id, etcd.leader_id))
-        .collect();
+    let views: BTreeSet<(u64, u64)> =
+        healthy(state).map(|etcd| (etcd.cluster_id, etcd.leader_id)).collect();
     if views.len() > 1 {
         return Err(Unsafe::Split);
     }
-    if state
-        .statuses()
-        .any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT"))
-    {
+    if state.statuses().any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT")) {
         return Err(Unsafe::Corrupt);
     }
     Ok(())
@@ -178,11 +169,7 @@ pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Res
     let mut healthy = state.healthy_ids();
     healthy.remove(&id);
     if let Some(listed) = state.members() {
-        healthy.retain(|id| {
-            listed
-                .iter()
-                .any(|member| member.id == *id && !member.is_learner)
-        });
+        healthy.retain(|id| listed.iter().any(|member| member.id == *id && !member.is_learner));
     }
     let left = state.quorum().voters().saturating_sub(1);
     if healthy.len() < Quorum::of(left).size() {

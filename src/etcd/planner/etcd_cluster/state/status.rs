@@ -47,12 +47,7 @@ pub(crate) fn status(state: &ClusterState<'_>) -> String {
     if reasons.is_empty() {
         return "ready".to_owned();
     }
-    format!(
-        "{} of {} members healthy; {}",
-        healthy.len(),
-        desired.nodes.len(),
-        reasons.join("; ")
-    )
+    format!("{} of {} members healthy; {}", healthy.len(), desired.nodes.len(), reasons.join("; "))
 }
 
 /// Why no member is known to be healthy.
@@ -99,10 +94,7 @@ fn alarms(state: &ClusterState<'_>) -> Vec<String> {
 
 /// The active alarms by member ID, deduplicated because every member reports all of them.
 pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, String)> {
-    state
-        .statuses()
-        .flat_map(|etcd| etcd.alarms.clone())
-        .collect()
+    state.statuses().flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
 /// Names the member that raised an alarm.
@@ -155,8 +147,8 @@ mod tests {
         etcd_mut(&mut facts, "3").linearizable = false;
         assert_eq!(
             status(&ClusterState::new(&desired, &facts)),
-            "0 of 3 members healthy; node 1 (10.0.1.11) is unreachable; \
-             node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) has no quorum"
+            "0 of 3 members healthy; node 1 (10.0.1.11) is unreachable; node 2 (10.0.1.12) is not \
+             responding; node 3 (10.0.1.13) has no quorum"
         );
         let mut facts = observed(&desired);
         without_quorum(&mut facts);
@@ -164,8 +156,8 @@ mod tests {
         facts.hosts.remove(&key("3"));
         assert_eq!(
             status(&ClusterState::new(&desired, &facts)),
-            "0 of 3 members healthy; node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is a learner; \
-             node 3 (10.0.1.13) was not observed"
+            "0 of 3 members healthy; node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is a \
+             learner; node 3 (10.0.1.13) was not observed"
         );
     }
 
@@ -180,7 +172,8 @@ mod tests {
         assert_eq!(
             status(&ClusterState::new(&desired, &facts)),
             format!(
-                "0 of 1 members healthy; node 1 (10.0.1.11) is not responding ({drop_in} changes its unit)"
+                "0 of 1 members healthy; node 1 (10.0.1.11) is not responding ({drop_in} changes \
+                 its unit)"
             )
         );
     }

@@ -1,5 +1,5 @@
-//! The lines of `change_plan`. The leader goes last and may change before the apply, so a rolling operation is one line
-//! that states this rule, and no order of nodes.
+//! The lines of `change_plan`. The leader goes last and may change before the apply, so a rolling
+//! operation is one line that states this rule, and no order of nodes.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,7 @@ pub(crate) fn lines(steps: &[Step]) -> Vec<String> {
     let is_long_turn = |step: &&Step| {
         matches!(
             step,
-            Step::TakeOver { .. }
-                | Step::RemoveMember {
-                    why: Removal::Relocated(_),
-                    ..
-                }
+            Step::TakeOver { .. } | Step::RemoveMember { why: Removal::Relocated(_), .. }
         )
     };
     let has_long_turns = steps.iter().filter(is_long_turn).count() > 1;
@@ -25,11 +21,8 @@ pub(crate) fn lines(steps: &[Step]) -> Vec<String> {
             .then(|| format!("change the nodes {RULE}, in whatever order they are listed below")),
     );
     for run in steps.chunk_by(|one, next| is_part_of_turn(one) && is_part_of_turn(next)) {
-        let nodes: BTreeSet<&NodeKey> = run
-            .iter()
-            .filter(|step| outage(step, "").is_some())
-            .filter_map(Step::node)
-            .collect();
+        let nodes: BTreeSet<&NodeKey> =
+            run.iter().filter(|step| outage(step, "").is_some()).filter_map(Step::node).collect();
         if nodes.len() > 1 {
             lines.extend(rolling(run, &nodes));
         } else {
@@ -54,17 +47,9 @@ fn is_part_of_turn(step: &Step) -> bool {
 /// The sentence of a restart or a defragmentation, for other nodes.
 fn outage(step: &Step, nodes: &str) -> Option<String> {
     match step {
-        Step::RestartMember {
-            tolerance,
-            user,
-            version,
-            ..
-        } => Some(text::restart(
-            nodes,
-            *tolerance,
-            user.as_deref(),
-            version.as_deref(),
-        )),
+        Step::RestartMember { tolerance, user, version, .. } => {
+            Some(text::restart(nodes, *tolerance, user.as_deref(), version.as_deref()))
+        }
         Step::Defragment { tolerance, .. } => Some(text::defragmentation(nodes, *tolerance)),
         _ => None,
     }
@@ -75,9 +60,7 @@ fn rolling(run: &[Step], nodes: &BTreeSet<&NodeKey>) -> Vec<String> {
     let mut prefix = "";
     for step in run {
         if let Some(kind) = outage(step, "") {
-            let alike = run
-                .iter()
-                .filter(|other| outage(other, "").as_ref() == Some(&kind));
+            let alike = run.iter().filter(|other| outage(other, "").as_ref() == Some(&kind));
             let mut keys: Vec<NodeKey> = alike.filter_map(Step::node).cloned().collect();
             keys.sort();
             let operation = outage(step, &format!("{} {RULE}", text::list(&keys)))

@@ -8,10 +8,12 @@ use crate::{
 };
 
 const COMPACTION: &str = "compact the history to the current revision; clients that watch or read \
-     earlier revisions must resynchronize";
-const FULL_RESTART: &str = "restart all members together with new certificates (outage): peers reject the old certificates";
+                          earlier revisions must resynchronize";
+const FULL_RESTART: &str = "restart all members together with new certificates (outage): peers \
+                            reject the old certificates";
 
-/// The sentence of a plan. `{:#}` omits the warning about the step's consequences, which a failed step may not have had.
+/// The sentence of a plan. `{:#}` omits the warning about the step's consequences, which a failed
+/// step may not have had.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
@@ -52,11 +54,7 @@ fn sentence(step: &Step) -> String {
         }
         Step::WriteFiles { node, .. } => format!("write configuration and units on node {node}"),
         Step::EnableUnits { node } => format!("enable the unit and timers on node {node}"),
-        Step::KeepSnapshot {
-            node,
-            version,
-            checks_v2,
-        } => snapshot(node, version, *checks_v2),
+        Step::KeepSnapshot { node, version, checks_v2 } => snapshot(node, version, *checks_v2),
         Step::ChangeFormat { line, is_older, .. } => data_format(line, *is_older),
         Step::Defragment { node, tolerance } => {
             defragmentation(&format!("node {node}"), *tolerance)
@@ -73,11 +71,7 @@ fn sentence(step: &Step) -> String {
         }
         Step::Adopt { node } => format!("adopt the running member of node {node}"),
         Step::RetireJob { node, job } => format!("retire {job} on node {node}"),
-        Step::TakeOver {
-            node,
-            unit,
-            tolerance,
-        } => takeover(node, unit, *tolerance),
+        Step::TakeOver { node, unit, tolerance } => takeover(node, unit, *tolerance),
         Step::StartMembers { nodes } => format!("start {}", list(nodes)),
         Step::AwaitHealthy { nodes } => health_wait(nodes),
         Step::FinishBootstrap { node } => format!("record on node {node} that the cluster exists"),
@@ -85,17 +79,9 @@ fn sentence(step: &Step) -> String {
         Step::UpdateMember { node, peer_url, .. } => {
             format!("set {peer_url} as the peer URL of node {node}")
         }
-        Step::RestartMember {
-            node,
-            tolerance,
-            user,
-            version,
-        } => restart(
-            &format!("node {node}"),
-            *tolerance,
-            user.as_deref(),
-            version.as_deref(),
-        ),
+        Step::RestartMember { node, tolerance, user, version } => {
+            restart(&format!("node {node}"), *tolerance, user.as_deref(), version.as_deref())
+        }
         Step::Reconnect { nodes } => reconnection(nodes),
         Step::RestartTogether { .. } => FULL_RESTART.to_owned(),
         Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
@@ -103,28 +89,13 @@ fn sentence(step: &Step) -> String {
         Step::ChangeDisks { node, to } => {
             format!("move the data of node {node} aside, and create empty directories in {to}")
         }
-        Step::RemoveMember {
-            node,
-            member_id,
-            why,
-        } => removal(node, *member_id, *why),
-        Step::RetireMember {
-            node,
-            host,
-            members,
-            tolerance,
-            ..
-        } => retirement(&format!("node {node} ({host})"), *members, *tolerance),
-        Step::RemoveOldMember {
-            member_id,
-            peer_url,
-            members,
-            tolerance,
-        } => retirement(
-            &format!("old member {member_id:x} ({peer_url})"),
-            *members,
-            *tolerance,
-        ),
+        Step::RemoveMember { node, member_id, why } => removal(node, *member_id, *why),
+        Step::RetireMember { node, host, members, tolerance, .. } => {
+            retirement(&format!("node {node} ({host})"), *members, *tolerance)
+        }
+        Step::RemoveOldMember { member_id, peer_url, members, tolerance } => {
+            retirement(&format!("old member {member_id:x} ({peer_url})"), *members, *tolerance)
+        }
         Step::AddLearner { node } => format!("add node {node} as a learner"),
         Step::PromoteLearner { node, .. } => format!("promote node {node} when it has caught up"),
         Step::ClaimCreation { node } => {
@@ -134,10 +105,7 @@ fn sentence(step: &Step) -> String {
 }
 
 pub(super) fn defragmentation(nodes: &str, tolerance: Option<usize>) -> String {
-    format!(
-        "defragment the database of {nodes}; {}",
-        meanwhile(tolerance)
-    )
+    format!("defragment the database of {nodes}; {}", meanwhile(tolerance))
 }
 
 fn reconnection(nodes: &[NodeKey]) -> String {
@@ -149,15 +117,13 @@ fn reconnection(nodes: &[NodeKey]) -> String {
 
 fn forced_cluster(node: &NodeKey) -> String {
     format!(
-        "force a new cluster from the data of node {node}: writes that only other members have are lost"
+        "force a new cluster from the data of node {node}: writes that only other members have \
+         are lost"
     )
 }
 
 fn takeover(node: &NodeKey, unit: &str, tolerance: Option<usize>) -> String {
-    format!(
-        "take over node {node} from {unit} with one restart; {}",
-        meanwhile(tolerance)
-    )
+    format!("take over node {node} from {unit} with one restart; {}", meanwhile(tolerance))
 }
 
 fn health_wait(nodes: &[NodeKey]) -> String {
@@ -166,11 +132,7 @@ fn health_wait(nodes: &[NodeKey]) -> String {
 }
 
 fn snapshot(node: &NodeKey, version: &str, checks_v2: bool) -> String {
-    let first = if checks_v2 {
-        "check that no member has v2 data, "
-    } else {
-        ""
-    };
+    let first = if checks_v2 { "check that no member has v2 data, " } else { "" };
     format!("{first}take a snapshot before changing to etcd {version}, and store it on node {node}")
 }
 

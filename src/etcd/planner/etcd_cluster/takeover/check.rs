@@ -81,9 +81,7 @@ pub(crate) fn check(state: &ClusterState<'_>, problems: &mut Problems) {
                 .or_else(|| unit_conflict(desired, key, host, &origin))
                 .or_else(|| obstacle(desired, host, &origin))
                 .or_else(|| other_file_system(desired, key, host, &origin)),
-            Err(Problem {
-                cause: why, hint, ..
-            }) => Some((why, hint)),
+            Err(Problem { cause: why, hint, .. }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
             report_refusal(desired, key, &why, &hint, problems);
@@ -111,16 +109,10 @@ pub(crate) fn check_change(before: &Desired, state: &ClusterState<'_>, problems:
     let changes = [
         (Config::TAKE_OVER, before.trust != desired.trust),
         (NODES, !before.nodes.keys().eq(state.nodes())),
-        (
-            Config::CLIENT_PORT,
-            before.client_port != desired.client_port,
-        ),
+        (Config::CLIENT_PORT, before.client_port != desired.client_port),
         (Config::PEER_PORT, before.peer_port != desired.peer_port),
         // While the cluster is only adopted, `version` may follow an upgrade by the previous tool.
-        (
-            Config::VERSION,
-            before.version.minor != desired.version.minor && !state.is_adopted(),
-        ),
+        (Config::VERSION, before.version.minor != desired.version.minor && !state.is_adopted()),
         (Config::RENEW_TRIGGER, desired.change.is_renewed),
         (Config::RESTART_TRIGGER, desired.change.is_restart_requested),
         (Config::RESTORE, desired.has_new_restore()),
@@ -132,10 +124,7 @@ pub(crate) fn check_change(before: &Desired, state: &ClusterState<'_>, problems:
                 format!("{attribute} cannot change while another tool manages members"),
                 "Some members have not converged yet. Nothing was changed.",
             )
-            .hint(
-                "First apply \
-             converge = \"now\" on its own, then make this change.",
-            );
+            .hint("First apply converge = \"now\" on its own, then make this change.");
     }
     if problems.has_errors() || !desired.converges() || !state.is_adopted() {
         return;
@@ -146,15 +135,10 @@ pub(crate) fn check_change(before: &Desired, state: &ClusterState<'_>, problems:
             continue;
         };
         // A host that did not respond during the plan has no process list.
-        let refusal = Origin::find(desired, key, host)
-            .err()
-            .filter(|_| !host.processes.is_empty());
-        let refusal = refusal.map(
-            |Problem {
-                 cause: why, hint, ..
-             }| (why, hint),
-        );
-        // The helper queries the member with the copies. The apply renews them, and stops no member before it has an answer.
+        let refusal = Origin::find(desired, key, host).err().filter(|_| !host.processes.is_empty());
+        let refusal = refusal.map(|Problem { cause: why, hint, .. }| (why, hint));
+        // The helper queries the member with the copies. The apply renews them, and stops no member
+        // before it has an answer.
         let awaits_copies = state.member(key).is_none() && !stale_copies(state, key).is_empty();
         let refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
         let refusal =
@@ -186,10 +170,8 @@ fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(
     let own = Role::ALL.map(|role| desired.certificate_stem(key, role.as_str()));
     let kept = Role::ALL.map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
-        let fact = host
-            .certificates
-            .get(&format!("{stem}.crt"))
-            .filter(|_| host.owner.is_none())?;
+        let fact =
+            host.certificates.get(&format!("{stem}.crt")).filter(|_| host.owner.is_none())?;
         let ending = if fact.present { "crt" } else { "key" };
         (fact.present || !fact.key_user.is_empty()).then(|| format!("{stem}.{ending}"))
     })?;
@@ -211,8 +193,12 @@ fn other_file_system(
     let device = |path: &str| Some(host.space.get(path)?.device).filter(|device| *device != 0);
     (device(from)? != device(&to)?).then(|| {
         (
-            format!("{from} and {to} are on different file systems, and the data is moved rather than copied"),
-            "Set data_dir to a directory on the data's file system that only root can write to.".to_owned(),
+            format!(
+                "{from} and {to} are on different file systems, and the data is moved rather than \
+                 copied"
+            ),
+            "Set data_dir to a directory on the data's file system that only root can write to."
+                .to_owned(),
         )
     })
 }
@@ -266,14 +252,12 @@ fn unit_conflict(
     None
 }
 
-/// Why an adopted member cannot converge. An apply checks this again, because its plan may not have reached the member.
+/// Why an adopted member cannot converge. An apply checks this again, because its plan may not have
+/// reached the member.
 pub(crate) fn why_unsuitable(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let is_known =
         state.is_adopted() && state.is_bootstrapped() && stale_copies(state, key).is_empty();
-    let (host, origin) = state
-        .host(key)
-        .zip(state.origin(key))
-        .filter(|_| is_known)?;
+    let (host, origin) = state.host(key).zip(state.origin(key)).filter(|_| is_known)?;
     obstacle(state.desired, host, &origin).map(|(why, _)| why)
 }
 
@@ -284,10 +268,7 @@ fn obstacle(desired: &Desired, host: &HostFacts, origin: &Origin) -> Option<(Str
         return Some(refusal);
     }
     let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
-        let why = host
-            .etcd
-            .as_ref()
-            .map_or("the member was not queried", |etcd| &etcd.error);
+        let why = host.etcd.as_ref().map_or("the member was not queried", |etcd| &etcd.error);
         let hint = credentials::hint(origin);
         return Some((format!("{} does not respond: {why}", origin.unit), hint));
     };
@@ -303,10 +284,7 @@ fn obstacle(desired: &Desired, host: &HostFacts, origin: &Origin) -> Option<(Str
                 mebibytes(size),
                 mebibytes(quota)
             );
-            (
-                why,
-                "Set quota_backend_bytes to the cluster's current quota.".to_owned(),
-            )
+            (why, "Set quota_backend_bytes to the cluster's current quota.".to_owned())
         })
     })
 }
@@ -322,36 +300,39 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
             version::supported_lines()
         );
         let hint = format!(
-            "{BY_JOINING} That works from 3.4. Otherwise upgrade all members to 3.5 with the previous tool."
+            "{BY_JOINING} That works from 3.4. Otherwise upgrade all members to 3.5 with the \
+             previous tool."
         );
         return Some((why, hint));
     };
-    let (now, target) = (
-        (runs.minor, runs.patch),
-        (desired.version.minor, desired.version.patch),
-    );
+    let (now, target) = ((runs.minor, runs.patch), (desired.version.minor, desired.version.patch));
     if now.0 == target.0 && now.1 <= target.1 {
         return None;
     }
     let same = line.newest_version().max(runs.clone());
     let hint =
         format!("Set version = \"{same}\". You can change the minor version after the takeover.");
-    Some((
-        format!(
-            "the member runs etcd {runs}, but version is {}",
-            desired.version
-        ),
-        hint,
-    ))
+    Some((format!("the member runs etcd {runs}, but version is {}", desired.version), hint))
 }
 
 /// Refuses a partial takeover, which would leave some members under the previous tool.
 fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
     let others: Vec<String> = state.unknown_members().into_iter().map(label).collect();
     if !others.is_empty() {
-        problems.error(NODES, "The cluster has members that are not in nodes", format!("A takeover must include every member, but there is no node for {}. Nothing was \
-                 changed.", others.join(", "))).hint("Add a node for each member, or remove those that you do not need \
-                 with `etcdctl member remove`.");
+        problems
+            .error(
+                NODES,
+                "The cluster has members that are not in nodes",
+                format!(
+                    "A takeover must include every member, but there is no node for {}. Nothing \
+                     was changed.",
+                    others.join(", ")
+                ),
+            )
+            .hint(
+                "Add a node for each member, or remove those that you do not need with `etcdctl \
+                 member remove`.",
+            );
     } else if state.desired.nodes.len() == 2 {
         problems
             .error(
@@ -360,17 +341,15 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
                 "The cluster would lose quorum while either member restarts. Nothing was changed.",
             )
             .hint(format!(
-                "{BY_JOINING} \
-                 Alternatively, add a third member with the previous tool."
+                "{BY_JOINING} Alternatively, add a third member with the previous tool."
             ));
     }
     for (key, node) in &state.desired.nodes {
         let (why, hint) = match state.standing(key) {
             Standing::Voter(_) | Standing::Unknown => continue,
-            Standing::Learner(_) => (
-                "is a learner",
-                "Promote it with `etcdctl member promote`, or remove it.",
-            ),
+            Standing::Learner(_) => {
+                ("is a learner", "Promote it with `etcdctl member promote`, or remove it.")
+            }
             Standing::Absent => (
                 "is a member of another cluster",
                 "Remove its node, and declare that cluster separately.",
@@ -379,10 +358,7 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
         problems
             .error(
                 NODES.key(key.as_str()),
-                format!(
-                    "The etcd member on {} cannot be taken over with the others",
-                    node.host
-                ),
+                format!("The etcd member on {} cannot be taken over with the others", node.host),
                 format!("It {why}. Nothing was changed."),
             )
             .hint(hint);
@@ -423,9 +399,8 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
                 ),
             )
             .hint(format!(
-                "Before \
-                 then, converge the cluster if you have not yet, configure all clients to also \
-                 trust the CA {}, remove take_over, and apply.",
+                "Before then, converge the cluster if you have not yet, configure all clients to \
+                 also trust the CA {}, remove take_over, and apply.",
                 desired.issuer.name
             ));
     }
@@ -441,7 +416,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
                     place,
                     "This provider already manages the cluster",
                     "take_over applies only to members that another tool manages. Nothing was \
-                 changed.",
+                     changed.",
                 )
                 .hint("Remove take_over.");
         }
@@ -458,24 +433,23 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
         (NODES, prior.nodes != desired.nodes),
         (Config::USER, prior.user != desired.user),
     ];
-    let hint = "First apply the removal of take_over on its own, then make this change. Nothing was \
-         changed.";
+    let hint = "First apply the removal of take_over on its own, then make this change. Nothing \
+                was changed.";
     problems.reject_combined_changes("take_over", hint, others);
     problems.warning(
         place,
-        format!(
-            "Members of {name} will switch to certificates from {}",
-            desired.issuer.name
-        ),
+        format!("Members of {name} will switch to certificates from {}", desired.issuer.name),
         match desired.client_names {
             ClientNames::Verified => {
-                "After this apply, members accept only certificates from that CA that have the cluster's client \
-                 name.\nHint: Before you apply, add its root certificate to every client's trust bundle and give each \
-                 client a certificate from it, for example with etcd_client_certificate."
+                "After this apply, members accept only certificates from that CA that have the \
+                 cluster's client name.\nHint: Before you apply, add its root certificate to every \
+                 client's trust bundle and give each client a certificate from it, for example \
+                 with etcd_client_certificate."
             }
             ClientNames::Any => {
-                "After this apply, members accept only certificates from that CA. If it took over the previous \
-                 tool's CA, and that CA also signed the server certificates, clients need no change.\nHint: Check that server_sans has every additional name that \
+                "After this apply, members accept only certificates from that CA. If it took over \
+                 the previous tool's CA, and that CA also signed the server certificates, clients \
+                 need no change.\nHint: Check that server_sans has every additional name that \
                  clients connect to."
             }
         },
@@ -503,12 +477,9 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
                 && (was.address, &was.advertise) != (node.address, &node.advertise)
         })
     });
-    for (attribute, _) in [
-        (Config::USER, prior.user != desired.user),
-        (NODES, is_readdressed),
-    ]
-    .into_iter()
-    .filter(|(_, changes)| *changes)
+    for (attribute, _) in [(Config::USER, prior.user != desired.user), (NODES, is_readdressed)]
+        .into_iter()
+        .filter(|(_, changes)| *changes)
     {
         problems
             .error(
@@ -517,10 +488,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
                 "The certificates of the previous tool are tied to the current user and \
                  addresses. Nothing was changed.",
             )
-            .hint(
-                "Remove take_over and apply, then make \
-                 this change.",
-            );
+            .hint("Remove take_over and apply, then make this change.");
     }
     let joins = desired.nodes.iter().find(|(key, node)| {
         let before = prior.nodes.get(key);
@@ -537,8 +505,8 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
                 ),
             )
             .hint(format!(
-                "Configure clients to \
-                     also trust the CA {}, remove take_over, and apply. Then add this node.",
+                "Configure clients to also trust the CA {}, remove take_over, and apply. Then add \
+                 this node.",
                 desired.issuer.name
             ));
     }

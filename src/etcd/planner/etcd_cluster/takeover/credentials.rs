@@ -19,7 +19,8 @@ use crate::{
 
 const ATTRIBUTE: AttributeName = Config::TAKE_OVER_CREDENTIALS;
 
-/// Client certificates and keys that tools store beside the server certificate: by convention, cfssl, kubeadm and etcdadm.
+/// Client certificates and keys that tools store beside the server certificate: by convention,
+/// cfssl, kubeadm and etcdadm.
 const NEIGHBOURS: [[&str; 2]; 4] = [
     ["client.crt", "client.key"],
     ["client.pem", "client-key.pem"],
@@ -27,7 +28,8 @@ const NEIGHBOURS: [[&str; 2]; 4] = [
     ["etcdctl-etcd-client.crt", "etcdctl-etcd-client.key"],
 ];
 
-/// The files with which a member may be queried, each list in order of preference. Only a connection shows which ones work.
+/// The files with which a member may be queried, each list in order of preference. Only a
+/// connection shows which ones work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
     /// The member's own certificate.
@@ -41,17 +43,9 @@ pub struct Credentials {
 impl Credentials {
     /// The files that a member's options name or suggest.
     pub(crate) fn of(options: &Values) -> Self {
-        let path = |name: &str| {
-            options
-                .get(name)
-                .filter(|path| path.starts_with('/'))
-                .cloned()
-        };
+        let path = |name: &str| options.get(name).filter(|path| path.starts_with('/')).cloned();
         let named = ["", "client-", "peer-"].into_iter().filter_map(|prefix| {
-            Some([
-                path(&format!("{prefix}cert-file"))?,
-                path(&format!("{prefix}key-file"))?,
-            ])
+            Some([path(&format!("{prefix}cert-file"))?, path(&format!("{prefix}key-file"))?])
         });
         let server = path("cert-file").unwrap_or_default();
         let directory = server.rsplit_once('/').map(|(directory, _)| directory);
@@ -63,32 +57,20 @@ impl Credentials {
         let mut roots: Vec<String> = roots.filter_map(path).collect();
         pairs.dedup();
         roots.dedup();
-        Self {
-            server,
-            roots,
-            pairs,
-        }
+        Self { server, roots, pairs }
     }
 
-    /// The files for a member that is being adopted. A certificate that was named or chosen before is the only candidate.
+    /// The files for a member that is being adopted. A certificate that was named or chosen before
+    /// is the only candidate.
     pub fn for_origin(origin: &Origin, host: &HostFacts) -> Self {
         let candidates = || {
             let found = options_of_origin(origin, host).map(|options| Self::of(&options).pairs);
             let others = found.unwrap_or_default().into_iter().skip(1);
-            std::iter::once(origin.server.clone())
-                .chain(others)
-                .collect()
+            std::iter::once(origin.server.clone()).chain(others).collect()
         };
-        let pairs = origin
-            .client
-            .clone()
-            .map_or_else(candidates, |pair| vec![pair]);
+        let pairs = origin.client.clone().map_or_else(candidates, |pair| vec![pair]);
         let roots = origin.roots.iter().rev().cloned().collect();
-        Self {
-            server: origin.server.certificate.clone(),
-            roots,
-            pairs,
-        }
+        Self { server: origin.server.certificate.clone(), roots, pairs }
     }
 
     /// Whether the member accepted the certificate of a query. Its RBAC may still deny requests.
@@ -100,9 +82,7 @@ impl Credentials {
 /// `None` if the member's process was not observed.
 pub(super) fn options_of_origin(origin: &Origin, host: &HostFacts) -> Option<Values> {
     let mut processes = host.processes.iter();
-    processes
-        .find(|process| process.unit == origin.unit)
-        .map(options_of)
+    processes.find(|process| process.unit == origin.unit).map(options_of)
 }
 
 /// Why the member's certificates or etcd's authentication prevent a takeover, and a hint.
@@ -118,51 +98,52 @@ pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(Strin
         return Some((
             format!("{defect} ({})", etcd.error),
             format!(
-                "cert-file must be a regular file with the unexpired certificate that the member presents, and RSA keys need at least \
-                 2048 bits. Replace such files and restart the members one at a time, or {BY_SNAPSHOT}."
+                "cert-file must be a regular file with the unexpired certificate that the member \
+                 presents, and RSA keys need at least 2048 bits. Replace such files and restart \
+                 the members one at a time, or {BY_SNAPSHOT}."
             ),
         ));
     }
     if etcd.denied.is_empty() {
         return None;
     }
-    // Converging would also enable the option, and with it this check in `accessController.ServeHTTP`.
+    // Converging would also enable the option, and with it this check in
+    // `accessController.ServeHTTP`.
     if !is_enabled(options, "client-cert-auth") {
         return Some((
-            "authentication is enabled but client-cert-auth is not, so etcd accepts only passwords, and the provider \
-             authenticates with a certificate"
+            "authentication is enabled but client-cert-auth is not, so etcd accepts only \
+             passwords, and the provider authenticates with a certificate"
                 .to_owned(),
-            "Set client-cert-auth to true and restart the members one at a time. The gRPC gateway then rejects certificates \
-             that have a common name, so first give its clients, such as Patroni, certificates without one. Alternatively, \
-             run `etcdctl auth disable`, which gives every client with a certificate access to all keys."
+            "Set client-cert-auth to true and restart the members one at a time. The gRPC gateway \
+             then rejects certificates that have a common name, so first give its clients, such \
+             as Patroni, certificates without one. Alternatively, run `etcdctl auth disable`, \
+             which gives every client with a certificate access to all keys."
                 .to_owned(),
         ));
     }
     let [why, commands] = permission::explain(&[etcd.presented_name.as_str()], &etcd.denied);
-    (!etcd.reachable).then(|| {
-        (
-            why,
-            format!("As an etcd user with the root role, {commands}."),
-        )
-    })
+    (!etcd.reachable).then(|| (why, format!("As an etcd user with the root role, {commands}.")))
 }
 
 /// The hint for a member that does not respond.
 pub(super) fn hint(origin: &Origin) -> String {
     match &origin.client {
         Some(pair) => format!(
-            "Check that the member is healthy, and that it accepts {} with the key {}. Otherwise name other files in {ATTRIBUTE}.",
+            "Check that the member is healthy, and that it accepts {} with the key {}. Otherwise \
+             name other files in {ATTRIBUTE}.",
             pair.certificate, pair.key
         ),
         None => format!(
-            "Check that the member is healthy. If it does not accept {} as a client certificate, store one that it accepts on \
-             every host, and set {ATTRIBUTE} = {{ certificate_file = \"PATH\", key_file = \"PATH\" }}.",
+            "Check that the member is healthy. If it does not accept {} as a client certificate, \
+             store one that it accepts on every host, and set {ATTRIBUTE} = {{ certificate_file = \
+             \"PATH\", key_file = \"PATH\" }}.",
             origin.server.certificate
         ),
     }
 }
 
-/// Checks a change of `take_over_credentials`. The members in `observed` were queried with the new ones.
+/// Checks a change of `take_over_credentials`. The members in `observed` were queried with the new
+/// ones.
 pub(crate) fn check_new_credentials(
     before: &Desired,
     state: &ClusterState<'_>,
@@ -187,15 +168,12 @@ pub(crate) fn check_new_credentials(
             problems
                 .error(
                     ATTRIBUTE,
-                    format!(
-                        "{} cannot be queried with {certificate}",
-                        state.desired.label(key)
-                    ),
+                    format!("{} cannot be queried with {certificate}", state.desired.label(key)),
                     format!("The query failed: {}. Nothing was changed.", etcd.error),
                 )
                 .hint(
-                    "Check that the member is healthy, that both files exist \
-                     on its host, and that it trusts the certificate's CA.",
+                    "Check that the member is healthy, that both files exist on its host, and \
+                     that it trusts the certificate's CA.",
                 );
         }
     }
@@ -218,19 +196,10 @@ mod tests {
             ("peer-trusted-ca-file", "/b/ca.crt"),
         ];
         let found = Credentials::of(
-            &options
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into(),
+            &options.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         );
-        let certificates = found
-            .pairs
-            .iter()
-            .map(|pair| &*pair.certificate)
-            .collect::<Vec<_>>();
-        assert_eq!(
-            certificates[..3],
-            ["/a/server.crt", "/b/peer.crt", "/a/client.crt"]
-        );
+        let certificates = found.pairs.iter().map(|pair| &*pair.certificate).collect::<Vec<_>>();
+        assert_eq!(certificates[..3], ["/a/server.crt", "/b/peer.crt", "/a/client.crt"]);
         assert_eq!(found.roots, ["/a/ca.crt", "/b/ca.crt"]);
     }
 }

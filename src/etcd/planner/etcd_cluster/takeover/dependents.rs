@@ -33,7 +33,19 @@ pub(super) fn refuse(desired: &Desired, key: &NodeKey, process: &Process, proble
         return;
     }
     let (host, unit) = (&desired.nodes[key].host, names::unit(&desired.name, key));
-    problems.error(NODES.key(key.as_str()), format!("Converging would stop other services on {host}"), format!("{}. systemd stops such units together with {}, and nothing would start them again. Nothing was changed.", dependents.join("; "), process.unit)).hint(format!("On \
-             {host}, replace that dependency with `After={unit}` (`systemctl edit --full`; a drop-in cannot remove a \
-             dependency), and plan again. The services need no restart."));
+    problems
+        .error(
+            NODES.key(key.as_str()),
+            format!("Converging would stop other services on {host}"),
+            format!(
+                "{}. systemd stops such units together with {}, and nothing would start them \
+                 again. Nothing was changed.",
+                dependents.join("; "),
+                process.unit
+            ),
+        )
+        .hint(format!(
+            "On {host}, replace that dependency with `After={unit}` (`systemctl edit --full`; a \
+             drop-in cannot remove a dependency), and plan again. The services need no restart."
+        ));
 }

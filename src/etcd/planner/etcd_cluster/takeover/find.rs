@@ -17,8 +17,9 @@ use crate::{
 };
 
 /// The hint for clusters that cannot be taken over in place.
-pub(crate) const BY_JOINING: &str = "Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and \
-     without take_over. See the guide \"Migrate a cluster by joining it\".";
+pub(crate) const BY_JOINING: &str = "Replace its members without downtime instead: declare an \
+                                     etcd_cluster with join_endpoints and without take_over. See \
+                                     the guide \"Migrate a cluster by joining it\".";
 
 /// The hint for a member whose TLS settings rule out a takeover in place. Some rule out a join too.
 pub(crate) fn other_route(options: &Values) -> String {
@@ -37,7 +38,8 @@ pub(crate) fn other_route(options: &Values) -> String {
         return BY_JOINING.to_owned();
     }
     format!(
-        "It cannot be joined either, which needs one CA for peers and clients, or no TLS at all. Instead, {BY_SNAPSHOT}."
+        "It cannot be joined either, which needs one CA for peers and clients, or no TLS at all. \
+         Instead, {BY_SNAPSHOT}."
     )
 }
 
@@ -84,10 +86,7 @@ impl Origin {
             |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
         if !advertises(&url) {
             if advertises(&url.replace("https:", "http:")) {
-                return refuse(
-                    "the member serves its clients without TLS",
-                    other_route(options),
-                );
+                return refuse("the member serves its clients without TLS", other_route(options));
             }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
             return refuse(
@@ -104,10 +103,7 @@ impl Origin {
                 let path = options.get(&format!("{prefix}{name}"))?;
                 path.starts_with('/').then(|| plain(path))
             };
-            let pair = Pair {
-                certificate: path("cert-file")?,
-                key: path("key-file")?,
-            };
+            let pair = Pair { certificate: path("cert-file")?, key: path("key-file")? };
             Some((pair, path("trusted-ca-file")?))
         };
         let (Some((peer, peer_root)), Some((server, server_root))) = (pair("peer-"), pair(""))
@@ -116,18 +112,16 @@ impl Origin {
                 "the member does not set absolute paths for a certificate, a key and a CA for \
                  both peer and client connections",
                 format!(
-                    "Set cert-file, key-file, trusted-ca-file and their peer equivalents, restart the \
-                 member, and plan again. Otherwise, {BY_SNAPSHOT}."
+                    "Set cert-file, key-file, trusted-ca-file and their peer equivalents, restart \
+                     the member, and plan again. Otherwise, {BY_SNAPSHOT}."
                 ),
             );
         };
-        if options
-            .get("peer-client-cert-file")
-            .is_some_and(|path| plain(path) != peer.certificate)
+        if options.get("peer-client-cert-file").is_some_and(|path| plain(path) != peer.certificate)
         {
             return refuse(
-                "the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged \
-                 member has one peer certificate",
+                "the member connects to its peers with a separate certificate \
+                 (peer-client-cert-file), but a converged member has one peer certificate",
                 BY_JOINING,
             );
         }
@@ -137,7 +131,8 @@ impl Origin {
                 "Set data-dir to the absolute path, restart the member, and plan again.",
             );
         };
-        // etcd requires a certificate from every client once it has a trusted CA, even without client-cert-auth.
+        // etcd requires a certificate from every client once it has a trusted CA, even without
+        // client-cert-auth.
         let mut roots = vec![peer_root, server_root];
         roots.dedup();
         Ok(Self {
@@ -188,18 +183,15 @@ fn not_found(url: &str, processes: &[Process]) -> Problem {
     };
     refusal(
         format!("no etcd process on the host has the peer URL {url} ({others})"),
-        "A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the \
-         member is down, start it.",
+        "A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to \
+         match them. If the member is down, start it.",
     )
 }
 
 /// Refuses a member whose process the provider could not stop, or whose data it could not reuse.
 fn check_process(process: &Process, options: &Values) -> Result<(), Problem> {
     if process.is_contained {
-        let by = if options
-            .values()
-            .any(|value| value.starts_with("/etc/kubernetes/"))
-        {
+        let by = if options.values().any(|value| value.starts_with("/etc/kubernetes/")) {
             "the member runs as a static pod, which the kubelet would restart"
         } else {
             "the member runs in a container, which its runtime would restart"
@@ -209,7 +201,7 @@ fn check_process(process: &Process, options: &Values) -> Result<(), Problem> {
     if !process.unit.ends_with(".service") {
         return refuse(
             "the member is not run by a systemd service, so the provider cannot stop it \
-                 permanently",
+             permanently",
             "Run it as a systemd service, and plan again.",
         );
     }

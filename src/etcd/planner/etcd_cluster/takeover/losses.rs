@@ -44,17 +44,16 @@ pub(super) fn find(
     if is_enabled(&before, "enable-v2") {
         losses.insert(
             "enable-v2".to_owned(),
-            "the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first"
+            "the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to \
+             3.6: migrate or delete them first"
                 .to_owned(),
         );
     }
-    if before
-        .get("client-cert-file")
-        .is_some_and(|path| Some(path) != before.get("cert-file"))
-    {
+    if before.get("client-cert-file").is_some_and(|path| Some(path) != before.get("cert-file")) {
         losses.insert(
             "client-cert-file".to_owned(),
-            "the gRPC gateway, unless the server certificate is also valid for clients: it replaces the gateway's own (client-cert-file)"
+            "the gRPC gateway, unless the server certificate is also valid for clients: it \
+             replaces the gateway's own (client-cert-file)"
                 .to_owned(),
         );
     }
@@ -69,9 +68,7 @@ pub(super) fn find(
     }
     for (option, default) in LIMITS {
         let limit = |options: &BTreeMap<String, String>| {
-            let value = options
-                .get(option)
-                .and_then(|value| value.parse::<u64>().ok());
+            let value = options.get(option).and_then(|value| value.parse::<u64>().ok());
             value.unwrap_or(default)
         };
         let (old, new) = (limit(&before), limit(&after));
@@ -90,10 +87,7 @@ fn served_urls(url: &str, host: &HostFacts) -> Vec<String> {
     let url = url.replace("//localhost:", "//127.0.0.1:");
     match parse(&url) {
         Some((scheme, socket)) if socket.ip().is_unspecified() => {
-            let addresses = host
-                .addresses
-                .iter()
-                .filter_map(|address| address.parse().ok());
+            let addresses = host.addresses.iter().filter_map(|address| address.parse().ok());
             addresses
                 .map(|address| format!("{scheme}://{}", SocketAddr::new(address, socket.port())))
                 .collect()
@@ -119,12 +113,8 @@ fn parse(url: &str) -> Option<(&str, SocketAddr)> {
 
 /// Refuses losses that the configuration does not acknowledge.
 pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems) {
-    let open = losses
-        .iter()
-        .filter(|(entry, _)| !desired.adoption.accepted_losses.contains(entry));
-    let lines: Vec<String> = open
-        .map(|(_, description)| format!("  - {description}"))
-        .collect();
+    let open = losses.iter().filter(|(entry, _)| !desired.adoption.accepted_losses.contains(entry));
+    let lines: Vec<String> = open.map(|(_, description)| format!("  - {description}")).collect();
     if lines.is_empty() {
         return;
     }
@@ -132,14 +122,10 @@ pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems
         .error(
             Config::ACCEPT_LOSSES,
             format!("Converging cluster {} would break clients", desired.name),
-            format!(
-                "Clients would lose:\n{}\nNothing was changed.",
-                lines.join("\n")
-            ),
+            format!("Clients would lose:\n{}\nNothing was changed.", lines.join("\n")),
         )
         .hint(format!(
-            "When no client depends on these any more, set\n  \
-             accept_losses = {:?}",
+            "When no client depends on these any more, set\n  accept_losses = {:?}",
             losses.keys().collect::<Vec<_>>()
         ));
 }

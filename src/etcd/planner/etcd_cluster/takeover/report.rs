@@ -37,11 +37,14 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
         lines.push(member(desired, key, &found.origin, process));
         lost.extend(found.losses);
         if let [peers, clients] = &found.origin.roots[..] {
-            merged.get_or_insert_with(|| format!(
-                "Both ports then trust {peers} and {clients}. If those are different CAs, every client can then act as a peer, \
-                 which bypasses RBAC: restrict port {} to the members until take_over is removed.",
-                desired.peer_port
-            ));
+            merged.get_or_insert_with(|| {
+                format!(
+                    "Both ports then trust {peers} and {clients}. If those are different CAs, \
+                     every client can then act as a peer, which bypasses RBAC: restrict port {} \
+                     to the members until take_over is removed.",
+                    desired.peer_port
+                )
+            });
         }
         if let Some(process) = process {
             let dependents = dependents::list(desired, key, process).into_iter();
@@ -49,14 +52,8 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
                 format!("{}: {clause}, which blocks converging.", desired.label(key))
             }));
         }
-        options.extend(
-            process
-                .into_iter()
-                .flat_map(|process| differences(desired, key, process)),
-        );
-        let other = state
-            .member(key)
-            .filter(|etcd| etcd.version != desired.version.to_string());
+        options.extend(process.into_iter().flat_map(|process| differences(desired, key, process)));
+        let other = state.member(key).filter(|etcd| etcd.version != desired.version.to_string());
         options.extend(
             other.map(|etcd| format!("version from {} to {}", etcd.version, desired.version)),
         );
@@ -83,15 +80,9 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
         return;
     }
     if !options.is_empty() {
-        lines.push(format!(
-            "Options that change: {}.",
-            Vec::from_iter(options).join("; ")
-        ));
+        lines.push(format!("Options that change: {}.", Vec::from_iter(options).join("; ")));
     }
-    lines.extend(
-        lost.values()
-            .map(|description| format!("Clients lose {description}.")),
-    );
+    lines.extend(lost.values().map(|description| format!("Clients lose {description}.")));
     lines.push(format!(
         "Each member is restarted once, one at a time with the leader last, and then runs as the \
          user {}. Data, advertised URLs and certificates do not change. From then on, {accepted}",
@@ -104,8 +95,9 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
         lines.insert(
             0,
             format!(
-                "The members accept certificates from {issuer} only if it took over their CA. Setting converge = \
-                 \"now\", or changing an option or the version, has these effects:"
+                "The members accept certificates from {issuer} only if it took over their CA. \
+                 Setting converge = \"now\", or changing an option or the version, has these \
+                 effects:"
             ),
         );
         format!("Members of {name} still run as the previous tool configured them")
@@ -127,11 +119,8 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
         change(&origin.data, desired.paths(key).data),
     ];
     if let Some(process) = process {
-        let files = [
-            std::slice::from_ref(&process.executable),
-            &process.environment_files,
-        ]
-        .concat();
+        let files =
+            [std::slice::from_ref(&process.executable), &process.environment_files].concat();
         parts.push(format!("the member stops using {}", files.join(" and ")));
         parts.extend(
             (!process.is_enabled)
@@ -153,16 +142,12 @@ fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
             "These jobs keep running, and may also serve other clusters:\n{}",
             lines.join("\n")
         );
-        let hint = "To disable a \
-             job, copy its line into retire = [...]. Keep a backup job until an \
-             etcd_backup_schedule replaces it.";
+        let hint = "To disable a job, copy its line into retire = [...]. Keep a backup job until \
+                    an etcd_backup_schedule replaces it.";
         problems
             .warning(
                 Config::TAKE_OVER,
-                format!(
-                    "Other tools run jobs on the hosts of {}",
-                    state.desired.name
-                ),
+                format!("Other tools run jobs on the hosts of {}", state.desired.name),
                 detail,
             )
             .hint(hint);
@@ -173,9 +158,8 @@ fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
 fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
     let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
     let configured = effective(desired, key, &desired.nodes[key]).into_iter();
-    let configured: Vec<(String, String)> = configured
-        .map(|(name, value)| (bare(&name), value))
-        .collect();
+    let configured: Vec<(String, String)> =
+        configured.map(|(name, value)| (bare(&name), value)).collect();
     let is_own = |name: &str| {
         name.contains("url")
             || name.contains("ca-file")
@@ -185,9 +169,8 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
             || name.starts_with("log")
             || ["name", "data-dir", "config-file", "force-new-cluster"].contains(&name)
     };
-    let options = with_defaults(options_of(process), &desired.version)
-        .into_iter()
-        .filter(|(name, _)| {
+    let options =
+        with_defaults(options_of(process), &desired.version).into_iter().filter(|(name, _)| {
             // Clients may depend on the listen addresses, and security on the allowed names.
             !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
         });

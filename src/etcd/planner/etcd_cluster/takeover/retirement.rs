@@ -7,8 +7,8 @@ use crate::etcd_cluster::{
     state::cluster::ClusterState,
 };
 
-/// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
-/// host does not record which cluster a job serves.
+/// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that
+/// remain prove nothing, because a host does not record which cluster a job serves.
 pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     warn_of_ca_backup(state, problems);
@@ -22,11 +22,7 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Probl
         }
         for job in &host.backup_jobs {
             let is_retired = desired.adoption.retires(key, job);
-            let list = if is_retired {
-                &mut retired
-            } else {
-                &mut remaining
-            };
+            let list = if is_retired { &mut retired } else { &mut remaining };
             list.push(format!("\"{key}: {job}\""));
         }
     }
@@ -37,36 +33,23 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Probl
         ("the last", "No other backup job was found.".to_owned())
     } else {
         let jobs = remaining.join(", ");
-        (
-            "a",
-            format!("These backup jobs remain, but may serve other clusters: {jobs}."),
-        )
+        ("a", format!("These backup jobs remain, but may serve other clusters: {jobs}."))
     };
     problems
         .warning(
             Config::RETIRE,
-            format!(
-                "Cluster {}: retire disables {which} backup job",
-                desired.name
-            ),
+            format!("Cluster {}: retire disables {which} backup job", desired.name),
             format!(
                 "The apply disables {}, and the cluster has no etcd_backup_schedule. {others}",
                 retired.join(", ")
             ),
         )
-        .hint(
-            "Apply an \
-             etcd_backup_schedule first, and retire the job in a later apply.",
-        );
+        .hint("Apply an etcd_backup_schedule first, and retire the job in a later apply.");
 }
 
 fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
-    let hosts = || {
-        state
-            .nodes()
-            .filter_map(|key| Some((key, state.host(key)?)))
-    };
+    let hosts = || state.nodes().filter_map(|key| Some((key, state.host(key)?)));
     let jobs =
         hosts().flat_map(|(key, host)| host.ca_backup_jobs.iter().map(move |job| (key, job)));
     let retired: Vec<_> = jobs
@@ -77,8 +60,20 @@ fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
         && !retired.is_empty()
         && !hosts().any(|(_, host)| host.has_ca_schedule)
     {
-        problems.warning(Config::RETIRE, format!("Cluster {}: retire disables the backups of a CA", desired.name), format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.", retired.join(", "))).hint("Apply an \
-                 etcd_backup_schedule with the CA's issuer first, and retire the job in a later apply.");
+        problems
+            .warning(
+                Config::RETIRE,
+                format!("Cluster {}: retire disables the backups of a CA", desired.name),
+                format!(
+                    "The apply disables {}, and no etcd_backup_schedule backs a CA up from these \
+                     hosts.",
+                    retired.join(", ")
+                ),
+            )
+            .hint(
+                "Apply an etcd_backup_schedule with the CA's issuer first, and retire the job in \
+                 a later apply.",
+            );
     }
 }
 
@@ -104,11 +99,7 @@ mod tests {
             });
             let mut problems = Problems::default();
             warn_of_last_backup(&ClusterState::new(&desired, &facts), &mut problems);
-            problems
-                .0
-                .pop()
-                .map(|problem| problem.detail())
-                .unwrap_or_default()
+            problems.0.pop().map(|problem| problem.detail()).unwrap_or_default()
         };
         assert!(warns(&["1", "2"], false).contains("No other backup job"));
         assert!(warns(&["1"], false).contains("may serve other clusters: \"2: backup.timer\""));

@@ -43,10 +43,7 @@ pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
                     lines.join("\n")
                 ),
             )
-            .hint(
-                "Add the names that clients \
-                 use to server_sans of the cluster or of the node.",
-            );
+            .hint("Add the names that clients use to server_sans of the cluster or of the node.");
     }
 }
 
@@ -76,21 +73,10 @@ mod tests {
         host.certificates.insert(format!("{stem}.crt"), current);
         let observed = Observed::of([(key("1"), Fact::Known(host))].into());
         let mut problems = Problems::default();
-        warn(
-            &before,
-            &ClusterState::new(&before, &observed),
-            &mut problems,
-        );
+        warn(&before, &ClusterState::new(&before, &observed), &mut problems);
         assert!(problems.0.is_empty());
-        warn(
-            &before,
-            &ClusterState::new(&after, &observed),
-            &mut problems,
-        );
+        warn(&before, &ClusterState::new(&after, &observed), &mut problems);
         let detail = &problems.0[0].detail();
-        assert!(
-            detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"),
-            "{detail}"
-        );
+        assert!(detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"), "{detail}");
     }
 }

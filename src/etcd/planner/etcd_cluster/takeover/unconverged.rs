@@ -30,12 +30,7 @@ pub(super) fn members<'a>(state: &'a ClusterState<'_>) -> Vec<Member<'a>> {
         let mut processes = host.processes.iter();
         let process = processes.find(|process| process.unit == origin.unit);
         let losses = process.map(|process| losses::find(state.desired, key, host, process));
-        Some(Member {
-            key,
-            origin,
-            process,
-            losses: losses.unwrap_or_default(),
-        })
+        Some(Member { key, origin, process, losses: losses.unwrap_or_default() })
     };
     state.nodes().filter_map(member).collect()
 }

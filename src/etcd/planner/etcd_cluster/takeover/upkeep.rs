@@ -32,17 +32,11 @@ pub(crate) fn upkeep(state: &ClusterState<'_>) -> Vec<Step> {
         if let Some(Origin { unit, .. }) = Origin::of_copies(state, key)
             && !stale_copies(state, key).is_empty()
         {
-            steps.push(Step::KeepCertificates {
-                node: key.clone(),
-                unit,
-            });
+            steps.push(Step::KeepCertificates { node: key.clone(), unit });
         }
         let jobs = state.host(key).into_iter().flat_map(|host| &host.jobs);
         let jobs = jobs.filter(|job| state.desired.adoption.retires(key, job));
-        steps.extend(jobs.map(|job| Step::RetireJob {
-            node: key.clone(),
-            job: job.clone(),
-        }));
+        steps.extend(jobs.map(|job| Step::RetireJob { node: key.clone(), job: job.clone() }));
     }
     steps
 }
@@ -83,24 +77,18 @@ pub(crate) fn stale_copies(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Strin
         return found;
     };
     if origin.is_untouched && state.origin(key).as_ref() != Some(&origin) {
-        found.push(format!(
-            "{} was reconfigured after it was adopted",
-            origin.unit
-        ));
+        found.push(format!("{} was reconfigured after it was adopted", origin.unit));
     }
     let roots = trust::roots_path(&state.desired.name);
-    if host
-        .certificates
-        .get(&roots)
-        .is_some_and(|fact| !fact.present)
-    {
+    if host.certificates.get(&roots).is_some_and(|fact| !fact.present) {
         found.push(format!("{roots} is missing"));
     }
     found.extend(stale_pairs(state, key, &origin));
     found
 }
 
-/// Refuses to restore a lost copy if an original is missing, because `KeepCertificates` copies all of them.
+/// Refuses to restore a lost copy if an original is missing, because `KeepCertificates` copies all
+/// of them.
 pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
@@ -132,20 +120,15 @@ pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems)
         problems
             .error(
                 Config::TAKE_OVER,
-                format!(
-                    "A lost certificate cannot be restored on {}",
-                    desired.label(key)
-                ),
+                format!("A lost certificate cannot be restored on {}", desired.label(key)),
                 format!("{lost}, and so is the previous tool's {original}. Nothing was changed."),
             )
-            .hint(format!(
-                "Restore that \
-                 file on the host.{alternative}"
-            ));
+            .hint(format!("Restore that file on the host.{alternative}"));
     }
 }
 
-/// Whether `KeepCertificates` must copy certificates and keys. The roots alone can be restored without those originals.
+/// Whether `KeepCertificates` must copy certificates and keys. The roots alone can be restored
+/// without those originals.
 pub fn needs_copies(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> bool {
     origin.is_untouched || !stale_pairs(state, key, origin).is_empty()
 }
@@ -166,14 +149,10 @@ fn stale_pairs(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> Vec<
         Some(&fact.fingerprint).filter(|fingerprint| !fingerprint.is_empty())
     };
     if state.desired.trust == Trust::Both {
-        // A member needs its copies until its restart, which may have to wait for its own vote. If an original
-        // certificate or key is missing, only that restart can repair it.
+        // A member needs its copies until its restart, which may have to wait for its own vote. If
+        // an original certificate or key is missing, only that restart can repair it.
         let is_needed = state.has_data(key) && !has_arrived(state, key);
-        if is_needed
-            && copies
-                .iter()
-                .all(|(_, pair)| original(pair).is_some() && has_key(pair))
-        {
+        if is_needed && copies.iter().all(|(_, pair)| original(pair).is_some() && has_key(pair)) {
             found.extend(copies.iter().filter_map(|(stem, _)| missing(host, stem)));
         }
         return found;
@@ -185,17 +164,14 @@ fn stale_pairs(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> Vec<
         if let Some(sentence) = missing(host, &stem) {
             found.push(sentence);
         } else if original(pair).is_some_and(|original| *original != copy.fingerprint) {
-            found.push(format!(
-                "{} was renewed since it was copied",
-                pair.certificate
-            ));
+            found.push(format!("{} was renewed since it was copied", pair.certificate));
         }
     }
     found
 }
 
-/// The previous tool's certificates and keys that a plan depends on: those that it may still renew, and those from
-/// which a lost copy could be recreated.
+/// The previous tool's certificates and keys that a plan depends on: those that it may still renew,
+/// and those from which a lost copy could be recreated.
 pub fn original_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Pair> {
     let Some((host, manifest)) = state.host(key).zip(state.manifest(key)) else {
         return Vec::new();
@@ -206,25 +182,20 @@ pub fn original_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Pai
     };
     let running = manifest.origin.filter(|origin| origin.is_untouched);
     let origin = running.or_else(|| manifest.former_origin.filter(has_lost_copy));
-    let pairs = origin.into_iter().flat_map(|origin| {
-        [origin.peer, origin.server]
-            .into_iter()
-            .chain(origin.client)
-    });
+    let pairs = origin
+        .into_iter()
+        .flat_map(|origin| [origin.peer, origin.server].into_iter().chain(origin.client));
     pairs.collect()
 }
 
-/// The paths of a member's server certificate: the copy, and the original while the previous tool runs the member.
+/// The paths of a member's server certificate: the copy, and the original while the previous tool
+/// runs the member.
 pub fn server_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<String> {
     let running = || Origin::find(state.desired, key, state.host(key)?).ok();
     let origin = Origin::of_copies(state, key).or_else(running);
-    let original = origin
-        .filter(|origin| origin.is_untouched)
-        .map(|origin| origin.server.certificate);
-    let copy = format!(
-        "{}.crt",
-        trust::stem(&state.desired.name, key, Role::Server)
-    );
+    let original =
+        origin.filter(|origin| origin.is_untouched).map(|origin| origin.server.certificate);
+    let copy = format!("{}.crt", trust::stem(&state.desired.name, key, Role::Server));
     original.into_iter().chain([copy]).collect()
 }
 
@@ -232,23 +203,18 @@ pub fn server_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Strin
 fn copies<'a>(desired: &Desired, key: &NodeKey, origin: &'a Origin) -> Vec<(String, &'a Pair)> {
     let kept = |role| trust::stem(&desired.name, key, role);
     let client = desired.certificate_stem(key, Role::Client.as_str());
-    [
-        (kept(Role::Peer), &origin.peer),
-        (kept(Role::Server), &origin.server),
-    ]
-    .into_iter()
-    .chain(origin.client.iter().map(|pair| (kept(Role::Client), pair)))
-    .chain(origin.is_untouched.then_some((client, origin.presented())))
-    .collect()
+    [(kept(Role::Peer), &origin.peer), (kept(Role::Server), &origin.server)]
+        .into_iter()
+        .chain(origin.client.iter().map(|pair| (kept(Role::Client), pair)))
+        .chain(origin.is_untouched.then_some((client, origin.presented())))
+        .collect()
 }
 
 /// The drift sentence for a copy that was observed without its certificate or key.
 fn missing(host: &HostFacts, stem: &str) -> Option<String> {
     let copy = host.certificates.get(&format!("{stem}.crt"))?;
     if copy.present {
-        copy.key_user
-            .is_empty()
-            .then(|| format!("{stem}.key is missing"))
+        copy.key_user.is_empty().then(|| format!("{stem}.key is missing"))
     } else {
         Some(format!("{stem}.crt is missing"))
     }

@@ -10,11 +10,7 @@ fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
     let mut problems = Problems::default();
     admit(&read(&config()), observed, id, &mut problems);
     let line = |problem: Problem| {
-        let kind = if problem.is_error() {
-            "error"
-        } else {
-            "warning"
-        };
+        let kind = if problem.is_error() { "error" } else { "warning" };
         format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
@@ -37,42 +33,24 @@ fn admits_a_bare_host_and_warns_of_an_unreachable_one() {
 #[test]
 fn refuses_hosts_that_cannot_run_it() {
     let init = check(|host| host.init = "runit".to_owned());
-    assert_eq!(
-        init,
-        ["error nodes.1.host: Host 10.0.1.10 does not run systemd"]
-    );
+    assert_eq!(init, ["error nodes.1.host: Host 10.0.1.10 does not run systemd"]);
     let old = check(|host| host.systemd_version = 238);
     assert_eq!(old, ["error nodes.1.host: systemd on 10.0.1.10 is too old"]);
     let machine = check(|host| host.architecture = "riscv64".to_owned());
-    assert_eq!(
-        machine,
-        ["error nodes.1.host: Host 10.0.1.10 has an unsupported architecture"]
-    );
+    assert_eq!(machine, ["error nodes.1.host: Host 10.0.1.10 has an unsupported architecture"]);
 }
 
 #[test]
 fn rejects_a_directory_or_port_in_use() {
     let filled = check(|host| {
-        let directory = FileFact {
-            kind: FileKind::Directory,
-            populated: true,
-            ..FileFact::default()
-        };
+        let directory =
+            FileFact { kind: FileKind::Directory, populated: true, ..FileFact::default() };
         host.files.insert("/etc/step-ca".to_owned(), directory);
     });
-    assert_eq!(
-        filled,
-        ["error instance: /etc/step-ca on 10.0.1.10 is not empty"]
-    );
+    assert_eq!(filled, ["error instance: /etc/step-ca on 10.0.1.10 is not empty"]);
     for port in [
-        PortFact {
-            listening: true,
-            ..PortFact::default()
-        },
-        PortFact {
-            claimed_by: "etcd_cluster/k8s".to_owned(),
-            ..PortFact::default()
-        },
+        PortFact { listening: true, ..PortFact::default() },
+        PortFact { claimed_by: "etcd_cluster/k8s".to_owned(), ..PortFact::default() },
     ] {
         let taken = check(|host| {
             host.ports.insert(9000, port.clone());
@@ -85,10 +63,7 @@ fn rejects_a_directory_or_port_in_use() {
 fn refuses_a_name_under_which_others_trust_another_ca() {
     let path = "/etc/etcd/ssl/main-root_ca.crt".to_owned();
     let trusting = |host: &mut HostFacts, fingerprint: &str| {
-        let file = FileFact {
-            owner: "etcd_cluster/k8s".to_owned(),
-            ..FileFact::default()
-        };
+        let file = FileFact { owner: "etcd_cluster/k8s".to_owned(), ..FileFact::default() };
         host.files.insert(path.clone(), file);
         let root = CertificateFact {
             present: true,

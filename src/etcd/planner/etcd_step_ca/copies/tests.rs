@@ -56,8 +56,7 @@ fn a_new_standby_gets_the_keys_after_the_binaries() {
 fn keys_that_differ_from_the_active_node_are_copied_again() {
     let change = |_: &mut HostFacts, second: &mut HostFacts| {
         let ca = second.ca.as_mut().expect("a CA");
-        ca.parts
-            .insert("intermediate".to_owned(), "other".to_owned());
+        ca.parts.insert("intermediate".to_owned(), "other".to_owned());
     };
     check(
         "1",
@@ -123,10 +122,7 @@ fn the_new_active_node_signs_before_the_old_one_stops() {
     let (last, now) = steps.split_last().expect("steps");
     assert_eq!(*last, super::super::Step::StandBy { node: key() });
     assert_eq!(wave(&desired, &steps), now);
-    assert_eq!(
-        wave(&desired, &steps[steps.len() - 1..]),
-        std::slice::from_ref(last)
-    );
+    assert_eq!(wave(&desired, &steps[steps.len() - 1..]), std::slice::from_ref(last));
 }
 
 #[test]
@@ -138,7 +134,8 @@ fn fails_over_without_a_lost_node_and_demotes_it_on_return() {
     observed.hosts.insert(key(), lost);
     assert_eq!(
         status::status(&read(&config), &observed),
-        "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \"2\" and apply"
+        "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \
+         \"2\" and apply"
     );
     config.active_node = "2".into();
     expect![[r#"
@@ -240,9 +237,7 @@ fn the_newest_keys_are_those_of_the_node_that_signs() {
     let stands_by = |host: &HostFacts, signs| {
         let mut host = host.clone();
         let mut owner = manifest(&desired, "");
-        owner.manifest = owner
-            .manifest
-            .replace("\"signs\":true", &format!("\"signs\":{signs}"));
+        owner.manifest = owner.manifest.replace("\"signs\":true", &format!("\"signs\":{signs}"));
         host.owner = Some(owner);
         host
     };
@@ -255,10 +250,7 @@ fn the_newest_keys_are_those_of_the_node_that_signs() {
 fn a_returning_node_gets_the_consumer_list_of_its_successor() {
     let [first, _] = pair_hosts();
     let both_sign = pair(first.clone(), first);
-    let back = Desired {
-        former_active: Some(second()),
-        ..read(&two())
-    };
+    let back = Desired { former_active: Some(second()), ..read(&two()) };
     assert_eq!(source(&back, &both_sign), Some(&second()));
 }
 

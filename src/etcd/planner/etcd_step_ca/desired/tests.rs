@@ -27,10 +27,7 @@ fn takes_the_defaults() {
 
 #[test]
 fn refuses_bad_names() {
-    assert_eq!(
-        check(|config| config.common.name = "A".into()),
-        ["name: Invalid name"]
-    );
+    assert_eq!(check(|config| config.common.name = "A".into()), ["name: Invalid name"]);
     let instance = check(|config| config.instance = "-".into());
     assert_eq!(instance, ["instance: Invalid name"]);
     let provisioner = check(|config| config.provisioner_name = "".into());
@@ -54,18 +51,11 @@ fn refuses_nodes_without_an_active_one() {
 #[test]
 fn refuses_bad_ports_and_lifetimes() {
     for port in [0, -1, 65_536] {
-        assert_eq!(
-            check(|config| config.port = port.into()),
-            ["port: Invalid port"]
-        );
+        assert_eq!(check(|config| config.port = port.into()), ["port: Invalid port"]);
     }
     let bad = check(|config| config.default_lifetime = "2 years".into());
     assert_eq!(bad, ["default_lifetime: Invalid lifetime"]);
-    for (least, default, most) in [
-        ("2h", "1h", "3h"),
-        ("1h", "3h", "2h"),
-        ("1h", "2h", "87601h"),
-    ] {
+    for (least, default, most) in [("2h", "1h", "3h"), ("1h", "3h", "2h"), ("1h", "2h", "87601h")] {
         let inconsistent = check(|config| {
             config.min_lifetime = least.into();
             config.default_lifetime = default.into();

@@ -42,10 +42,7 @@ fn own_root() -> Parsed {
 fn signed(change: impl Fn(&mut Certificates)) -> Parsed {
     let mut origin = Certificates {
         parent_root: Some(certificate("root", "root")),
-        signed_chain: vec![
-            certificate("main", "issuing"),
-            certificate("issuing", "root"),
-        ],
+        signed_chain: vec![certificate("main", "issuing"), certificate("issuing", "root")],
         ..Certificates::default()
     };
     change(&mut origin);
@@ -76,10 +73,7 @@ fn summaries(stage: Stage, view: &View) -> Vec<String> {
 
 fn changed(before: &Parsed, after: &Parsed) -> Vec<String> {
     let before = read(before);
-    let desired = Desired {
-        root: Some(certificate("main", "main")),
-        ..read(after)
-    };
+    let desired = Desired { root: Some(certificate("main", "main")), ..read(after) };
     let mut view = View::of(desired, observation_of(host(&before)));
     view.before = Some(before);
     view.answers.now_ms = Some(NOW_MS);
@@ -99,10 +93,7 @@ fn rejects_a_chain_that_clients_would_reject() {
         invalid(|origin| origin.signed_chain.truncate(1)),
         ["signed_chain does not lead to parent_root"]
     );
-    assert_eq!(
-        invalid(|origin| origin.parent_root = None),
-        ["signed_chain requires parent_root"]
-    );
+    assert_eq!(invalid(|origin| origin.parent_root = None), ["signed_chain requires parent_root"]);
     assert_eq!(
         invalid(|origin| origin.signed_chain[1].path_length = Some(0)),
         ["CN=issuing may not certify this CA"]
@@ -110,10 +101,7 @@ fn rejects_a_chain_that_clients_would_reject() {
     let faults: [fn(&mut Certificate); 3] = [
         |certificate| certificate.is_ca = false,
         |certificate| {
-            certificate
-                .name_constraints
-                .permitted
-                .push(Subtree::Subject);
+            certificate.name_constraints.permitted.push(Subtree::Subject);
         },
         |certificate| certificate.allows_mutual_tls = false,
     ];
@@ -143,18 +131,12 @@ fn the_signed_certificate_must_be_current_and_for_this_ca() {
     let recent = signed(|origin| origin.signed_chain[0].not_before_ms = NOW_MS);
     assert_eq!(changed(&unsigned(), &recent), [""; 0]);
     let expired = signed(|origin| origin.signed_chain[1].not_after_ms = 0);
-    assert_eq!(
-        changed(&unsigned(), &expired),
-        ["CN=issuing is not currently valid"]
-    );
+    assert_eq!(changed(&unsigned(), &expired), ["CN=issuing is not currently valid"]);
 }
 
 #[test]
 fn an_existing_ca_keeps_its_key() {
-    assert_eq!(
-        changed(&own_root(), &unsigned()),
-        ["parent_root applies only to a new CA"]
-    );
+    assert_eq!(changed(&own_root(), &unsigned()), ["parent_root applies only to a new CA"]);
     assert_eq!(
         changed(&own_root(), &from_files()),
         ["import_certificate_file applies only to a new CA"]
@@ -166,19 +148,12 @@ fn an_existing_ca_keeps_its_key() {
 #[test]
 fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
     let created = |config: &Parsed, host: HostFacts| {
-        summaries(
-            Stage::PlanCreation,
-            &View::of(read(config), observation_of(host)),
-        )
+        summaries(Stage::PlanCreation, &View::of(read(config), observation_of(host)))
     };
     let refused = ["Cannot import the CA on node 1 (10.0.1.10)"];
     assert_eq!(created(&from_files(), bare()), refused);
     for key_matches in [false, true] {
-        let fact = CertificateFact {
-            present: true,
-            key_matches,
-            ..CertificateFact::default()
-        };
+        let fact = CertificateFact { present: true, key_matches, ..CertificateFact::default() };
         let mut host = bare();
         host.certificates.insert("/etc/pki/ca.crt".to_owned(), fact);
         assert_eq!(created(&from_files(), host).is_empty(), key_matches);

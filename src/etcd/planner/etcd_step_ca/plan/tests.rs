@@ -25,10 +25,7 @@ fn check(change: impl Fn(&mut HostFacts), expected: &Expect) {
 }
 
 fn begin(host: &mut HostFacts, id: &str) {
-    host.journal = Some(JournalFact {
-        id: id.to_owned(),
-        ..JournalFact::default()
-    });
+    host.journal = Some(JournalFact { id: id.to_owned(), ..JournalFact::default() });
 }
 
 #[test]
@@ -46,8 +43,7 @@ fn renews_the_intermediate_before_certificates_outlive_it() {
             ca.intermediate_not_after_ms = host.now_ms + intermediate_days * DAY_MS;
             ca.root_not_after_ms = host.now_ms + root_days * DAY_MS;
             if has_root_key {
-                ca.parts
-                    .insert("key of the root".to_owned(), "1".to_owned());
+                ca.parts.insert("key of the root".to_owned(), "1".to_owned());
             }
         }
     };
@@ -88,10 +84,7 @@ fn creates_a_ca_and_resumes_from_any_point() {
         start step-ca on node 1
         wait until step-ca on node 1 responds
         mark the creation as complete on node 1"#]]
-    .assert_eq(&describe_plan(
-        &desired,
-        &observation_of(unfinished.clone()),
-    ));
+    .assert_eq(&describe_plan(&desired, &observation_of(unfinished.clone())));
     unfinished.owner = Some(manifest(&desired, ""));
     expect![[r#"
         drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
@@ -220,9 +213,7 @@ fn step_ca_does_not_stay_root() {
         |host| {
             closed(host);
             let content = &mut host.files.get_mut(UNIT).expect("a unit").content;
-            *content = content
-                .take()
-                .map(|text| text.replace("User=step-ca\n", ""));
+            *content = content.take().map(|text| text.replace("User=step-ca\n", ""));
         },
         &expect![[r#"
             drift: node 1 (10.0.1.10): step-ca.service runs as root
@@ -236,10 +227,7 @@ fn step_ca_does_not_stay_root() {
 
 #[test]
 fn writes_and_loads_a_changed_configuration() {
-    let other = Config {
-        default_lifetime: "24h".into(),
-        ..config()
-    };
+    let other = Config { default_lifetime: "24h".into(), ..config() };
     let host = host(&read(&config()));
     expect![[r#"
         prepare the host of node 1
@@ -351,10 +339,7 @@ fn never_regenerates_lost_keys() {
         torn(host);
         begin(host, &read(&config()).id);
     };
-    check(
-        unfinished,
-        &expect!["mark the creation as complete on node 1"],
-    );
+    check(unfinished, &expect!["mark the creation as complete on node 1"]);
     check(
         |host| host.ca.as_mut().expect("a CA").lacks_provisioner_key = true,
         &expect![[r#"
@@ -392,8 +377,7 @@ fn closes_only_its_own_journal() {
 #[test]
 fn leaves_the_binary_of_another_tool_alone() {
     let occupy = |host: &mut HostFacts| {
-        host.files
-            .insert("/opt".to_owned(), crate::fixture::written(""));
+        host.files.insert("/opt".to_owned(), crate::fixture::written(""));
         host.files.get_mut("/opt").expect("a file").mode = 0o755;
         host.files.insert(LINK.to_owned(), FileFact::default());
     };

@@ -34,11 +34,7 @@ fn with_previous(mut host: HostFacts, root: &[u8]) -> HostFacts {
         ..PreviousCa::default()
     });
     host.units.insert(UNIT.to_owned(), running());
-    let port = PortFact {
-        listening: true,
-        unit: UNIT.to_owned(),
-        ..PortFact::default()
-    };
+    let port = PortFact { listening: true, unit: UNIT.to_owned(), ..PortFact::default() };
     host.ports.insert(9000, port);
     host
 }
@@ -54,10 +50,7 @@ fn errors(config: &Config, observed: Observed) -> Vec<String> {
 fn stops_the_previous_unit_only_when_its_replacement_is_ready() {
     let desired = read(&adopting(config()));
     let mut host = with_previous(bare(), b"root");
-    host.journal = Some(JournalFact {
-        id: desired.id.clone(),
-        ..JournalFact::default()
-    });
+    host.journal = Some(JournalFact { id: desired.id.clone(), ..JournalFact::default() });
     assert!(is_port_held(&desired, &host));
     let plan = describe_plan(&desired, &observation_of(host));
     let steps = plan.lines().filter(|line| !line.starts_with("drift"));
@@ -77,12 +70,7 @@ fn stops_the_previous_unit_only_when_its_replacement_is_ready() {
 #[test]
 fn a_previous_unit_that_returns_is_drift_unless_it_runs_another_ca() {
     let desired = read(&adopting(config()));
-    let plan = |root| {
-        describe_plan(
-            &desired,
-            &observation_of(with_previous(host(&desired), root)),
-        )
-    };
+    let plan = |root| describe_plan(&desired, &observation_of(with_previous(host(&desired), root)));
     expect![[r#"
         drift: node 1 (10.0.1.10): step-ca.service of the previous tool is running or enabled
         stop and disable step-ca.service of the previous tool on node 1"#]]
@@ -98,10 +86,7 @@ fn refuses_a_takeover_that_would_break_clients() {
     let mut unsupported = with_previous(bare(), b"root");
     let ca = unsupported.ca.as_mut().and_then(|ca| ca.previous.as_mut());
     ca.expect("a CA").obstacle = "its setting kms is not supported".to_owned();
-    assert_eq!(
-        errors(&config, observation_of(unsupported)),
-        ["take_over_unit"]
-    );
+    assert_eq!(errors(&config, observation_of(unsupported)), ["take_over_unit"]);
     config.provisioner_name = Attr::Null;
     assert_eq!(errors(&config, found()), ["provisioner_name"]);
     config.port = 9001.into();
@@ -110,12 +95,8 @@ fn refuses_a_takeover_that_would_break_clients() {
 
 #[test]
 fn a_standby_may_have_another_ca_only_while_that_is_disabled() {
-    let with_standby = |standby| {
-        errors(
-            &adopting(two()),
-            pair(with_previous(bare(), b"root"), standby),
-        )
-    };
+    let with_standby =
+        |standby| errors(&adopting(two()), pair(with_previous(bare(), b"root"), standby));
     assert!(with_standby(with_previous(bare(), b"root")).is_empty());
     let mut other = with_previous(bare(), b"else");
     assert_eq!(with_standby(other.clone()), ["nodes.2.host"]);
@@ -132,32 +113,20 @@ fn validates_the_unit_without_a_host() {
         problems(&config)[0].path.dotted()
     };
     assert_eq!(place(|config| config.instance = Attr::Null), "instance");
-    assert_eq!(
-        place(|config| config.take_over_unit = "step-ca".into()),
-        "take_over_unit"
-    );
-    assert_eq!(
-        place(|config| config.import_key_file = "/key".into()),
-        "take_over_unit"
-    );
+    assert_eq!(place(|config| config.take_over_unit = "step-ca".into()), "take_over_unit");
+    assert_eq!(place(|config| config.import_key_file = "/key".into()), "take_over_unit");
 }
 
 #[test]
 fn only_an_adopted_ca_can_get_the_attribute_later() {
     let with = read(&adopting(config()));
-    let without = Desired {
-        previous_unit: None,
-        ..with.clone()
-    };
+    let without = Desired { previous_unit: None, ..with.clone() };
     assert_ne!(with.configuration_hash(), without.configuration_hash());
     let change = |before: &Desired, desired: &Desired, host: &HostFacts| {
         let mut view = View::of(desired.clone(), observation_of(host.clone()));
         view.before = Some(before.clone());
         let found = check(Stage::PlanChange, &view).0;
-        found
-            .iter()
-            .map(model::Problem::is_error)
-            .collect::<Vec<_>>()
+        found.iter().map(model::Problem::is_error).collect::<Vec<_>>()
     };
     let mut host = host(&with);
     assert_eq!(change(&without, &with, &host), [true]);

@@ -38,10 +38,7 @@ pub(in crate::command) fn run(arguments: &BackupsArguments) -> CommandResult {
             selection
                 .unscheduled
                 .into_iter()
-                .map(|cluster| BackupListing {
-                    cluster,
-                    ..BackupListing::default()
-                }),
+                .map(|cluster| BackupListing { cluster, ..BackupListing::default() }),
         );
         let text = if arguments.json {
             serde_json::to_string_pretty(&listings)? + "\n"
@@ -60,11 +57,7 @@ fn places(schedules: &[Schedule]) -> Vec<Place<'_>> {
     for schedule in schedules {
         let desired = &schedule.desired;
         if desired.s3.is_some() {
-            places.push(Place {
-                schedule,
-                location: desired.location(),
-                host: None,
-            });
+            places.push(Place { schedule, location: desired.location(), host: None });
         }
         if let Some(directory) = &desired.directory {
             places.extend(schedule.hosts.iter().map(|host| Place {
@@ -92,9 +85,7 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
         in_bucket: place.host.is_none(),
         limit,
     };
-    let hosts = place
-        .host
-        .map_or(place.schedule.hosts.as_slice(), std::slice::from_ref);
+    let hosts = place.host.map_or(place.schedule.hosts.as_slice(), std::slice::from_ref);
     let listed = call_any(access, hosts, CALL, None, |mut client| async move {
         client.list_backups(request.clone()).await
     });
@@ -115,16 +106,13 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
                 passed_restore_test: backup.passed_restore_test,
             });
             listing.backups = backups.collect();
-            let windows = response
-                .recovery_windows
-                .iter()
-                .map(|window| RecoveryWindow {
-                    cluster_id: host::shown(&window.cluster_id),
-                    from_time: Timestamp(window.from_s.saturating_mul(1000)),
-                    to_time: Timestamp(window.to_s.saturating_mul(1000)),
-                    from_revision: window.from_revision,
-                    to_revision: window.to_revision,
-                });
+            let windows = response.recovery_windows.iter().map(|window| RecoveryWindow {
+                cluster_id: host::shown(&window.cluster_id),
+                from_time: Timestamp(window.from_s.saturating_mul(1000)),
+                to_time: Timestamp(window.to_s.saturating_mul(1000)),
+                from_revision: window.from_revision,
+                to_revision: window.to_revision,
+            });
             listing.recovery_windows = windows.collect();
             (listing.count, listing.total_bytes) = (response.count, response.total_bytes);
         }

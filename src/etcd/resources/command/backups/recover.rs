@@ -42,24 +42,14 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
                 .await
                 .map_err(|error| format!("{output} was not written: {error}"))?;
             return Ok(host::shown(
-                format!(
-                    "Wrote {output} from {}. {}",
-                    found.name, found.replay.description
-                )
-                .trim(),
+                format!("Wrote {output} from {}. {}", found.name, found.replay.description).trim(),
             ) + "\n");
         }
-        let catalogue = Bucket::open(&settings, None)
-            .await?
-            .catalogue(&settings.prefix, &name)
-            .await?;
+        let catalogue =
+            Bucket::open(&settings, None).await?.catalogue(&settings.prefix, &name).await?;
         let listings = [BackupListing {
             cluster: name.to_string(),
-            location: Some(format!(
-                "s3://{}/{}",
-                settings.bucket,
-                folder(&settings.prefix, &name)
-            )),
+            location: Some(format!("s3://{}/{}", settings.bucket, folder(&settings.prefix, &name))),
             ..list(&catalogue, arguments.limit)
         }];
         Ok::<_, Failure>(if arguments.json {
@@ -95,11 +85,7 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
         let bytes = input::read(path, input::TEXT_FILE_BYTES)
             .map_err(|error| format!("reading {path} failed: {error}"))?;
         let content = String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8 text"))?;
-        Ok(Attr::from(
-            content
-                .trim_start_matches('\u{feff}')
-                .trim_end_matches(['\r', '\n']),
-        ))
+        Ok(Attr::from(content.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])))
     };
     let place = S3Place {
         bucket: arguments.bucket.clone().into(),
@@ -116,11 +102,7 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
         source: RestoreSource {
             identity: file(&arguments.key_file)?,
             passphrase: file(&arguments.passphrase_file)?,
-            s3: S3Download {
-                place,
-                ..S3Download::default()
-            }
-            .into(),
+            s3: S3Download { place, ..S3Download::default() }.into(),
             kms_credentials: Attr::Null,
         },
         kms_endpoint: arguments.kms_endpoint.clone().into(),
@@ -137,17 +119,13 @@ fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
         size_bytes: *size,
         passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
     });
-    let windows = catalogue
-        .windows()
-        .into_iter()
-        .rev()
-        .map(|window| RecoveryWindow {
-            cluster_id: host::shown(&window.cluster_id),
-            from_time: Timestamp(window.first.at_s * 1000),
-            to_time: Timestamp(window.last.at_s * 1000),
-            from_revision: window.first_revision,
-            to_revision: window.last.to,
-        });
+    let windows = catalogue.windows().into_iter().rev().map(|window| RecoveryWindow {
+        cluster_id: host::shown(&window.cluster_id),
+        from_time: Timestamp(window.first.at_s * 1000),
+        to_time: Timestamp(window.last.at_s * 1000),
+        from_revision: window.first_revision,
+        to_revision: window.last.to,
+    });
     BackupListing {
         count: backups.len() as u64,
         total_bytes: backups.iter().map(|(_, size)| size).sum(),
@@ -190,12 +168,7 @@ async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
                 progress.at(reached.unsigned_abs(), Some(revision.unsigned_abs()));
             })
         });
-        for delta in backup
-            .replay
-            .deltas
-            .iter()
-            .take_while(|_| !sender.is_closed())
-        {
+        for delta in backup.replay.deltas.iter().take_while(|_| !sender.is_closed()) {
             // The replay reports why it has stopped reading.
             each_piece(delta, async |piece| sender.send(Ok(piece)).await.or(Ok(()))).await?;
         }

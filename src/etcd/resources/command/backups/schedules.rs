@@ -51,17 +51,12 @@ pub(super) async fn select(
     let (mut schedules, mut clusters) = (Vec::new(), Vec::new());
     for (resource, observed) in survey.resources() {
         let host = |(key, node): (&String, &NodeConfig)| {
-            let fact = NodeKey::parse(key)
-                .ok()
-                .and_then(|key| observed.hosts.get(&key));
+            let fact = NodeKey::parse(key).ok().and_then(|key| observed.hosts.get(&key));
             let unreachable = match fact {
                 Some(Fact::Unknown(reason)) => Some(reason.clone()),
                 _ => None,
             };
-            Host {
-                node: node.clone(),
-                unreachable,
-            }
+            Host { node: node.clone(), unreachable }
         };
         match &resource.desired {
             Desired::Schedule(desired) => schedules.push(Schedule {
@@ -74,13 +69,12 @@ pub(super) async fn select(
     }
     clusters.retain(|(_, id)| schedules.iter().all(|one| one.desired.cluster.id != **id));
     let mut unscheduled: Vec<String> = clusters.into_iter().map(|(name, _)| name).collect();
-    let known: BTreeSet<String> = schedules
-        .iter()
-        .map(Schedule::cluster)
-        .chain(unscheduled.clone())
-        .collect();
+    let known: BTreeSet<String> =
+        schedules.iter().map(Schedule::cluster).chain(unscheduled.clone()).collect();
     if known.is_empty() {
-        return Err("no cluster was found. Run `terraform-provider-etcd status` with the same flags to see why".into());
+        return Err("no cluster was found. Run `terraform-provider-etcd status` with the same \
+                    flags to see why"
+            .into());
     }
     if let Some(name) = names.iter().find(|name| !known.contains(*name)) {
         let known = Vec::from_iter(known).join(", ");
@@ -90,10 +84,7 @@ pub(super) async fn select(
     schedules.retain(|schedule| is_selected(&schedule.cluster()));
     schedules.sort_by_key(Schedule::cluster);
     unscheduled.retain(is_selected);
-    Ok(Selection {
-        schedules,
-        unscheduled,
-    })
+    Ok(Selection { schedules, unscheduled })
 }
 
 impl Schedule {

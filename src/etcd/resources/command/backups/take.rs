@@ -51,13 +51,9 @@ async fn take(access: &HostAccess, schedule: &Schedule) -> BackupRun {
     let cluster = schedule.cluster();
     let progress = Progress::bytes(format!("backing up {cluster}"));
     let followed = Some((&progress, cluster.as_str()));
-    let taken = call_any(
-        access,
-        &schedule.hosts,
-        CALL,
-        followed,
-        |mut client| async move { client.run_backup_schedule(request.clone()).await },
-    );
+    let taken = call_any(access, &schedule.hosts, CALL, followed, |mut client| async move {
+        client.run_backup_schedule(request.clone()).await
+    });
     let mut run = BackupRun {
         cluster: schedule.cluster(),
         schedule: Some(request.schedule.clone()),

@@ -30,8 +30,9 @@ const REBOOT_GRACE: Duration = Duration::from_secs(3);
 
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Waits until each host accepts the login and has finished cloud-init. Returns a warning for each host that did not
-/// within `limit`. Errors are left to the operation that follows, which meets them again.
+/// Waits until each host accepts the login and has finished cloud-init. Returns a warning for each
+/// host that did not within `limit`. Errors are left to the operation that follows, which meets
+/// them again.
 pub(super) async fn wait(
     context: &Context,
     nodes: &BTreeMap<String, NodeConfig>,
@@ -46,18 +47,10 @@ pub(super) async fn wait(
             _ = stop.wait_for(|is_stopped| *is_stopped) => return None,
             ready = timeout(limit, until_ready(context, &target, &mut reason)) => ready.err()?,
         };
-        let summary = format!(
-            "Host {} was not ready within {} s",
-            node.host,
-            limit.as_secs()
-        );
+        let summary = format!("Host {} was not ready within {} s", node.host, limit.as_secs());
         let detail = format!("The last check found: {reason}.");
         let hint = format!("If it needs longer to boot, raise timeouts.{operation}.");
-        Some(
-            Problem::warning(summary, detail)
-                .with_hint(hint)
-                .at(NODES.key(key)),
-        )
+        Some(Problem::warning(summary, detail).with_hint(hint).at(NODES.key(key)))
     });
     let mut diagnostics = Problems::new();
     for warning in join_all(waits).await.into_iter().flatten() {
@@ -77,10 +70,7 @@ async fn until_ready(context: &Context, target: &Target, last_reason: &mut Strin
         }
         let Some(reason) = obstacle else { return };
         let elapsed_s = started.elapsed().as_secs();
-        tracing::info!(
-            "waiting for the host {} ({elapsed_s} s so far): {reason}",
-            target.host
-        );
+        tracing::info!("waiting for the host {} ({elapsed_s} s so far): {reason}", target.host);
         (*last_reason, has_waited) = (reason, true);
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
@@ -93,10 +83,7 @@ async fn check(context: &Context, target: &Target, is_booting: bool) -> Option<S
         Ok(node) => node,
         Err(error) => return error.may_be_booting().then(|| chain(&error)),
     };
-    let query = |path: &str| FileQuery {
-        path: path.to_owned(),
-        content: false,
-    };
+    let query = |path: &str| FileQuery { path: path.to_owned(), content: false };
     let request = ObserveRequest {
         files: [STARTED, FINISHED, SHUTDOWN].map(query).to_vec(),
         units: vec![LAST_STAGE.to_owned()],
@@ -112,12 +99,8 @@ async fn check(context: &Context, target: &Target, is_booting: bool) -> Option<S
 }
 
 fn obstacle(facts: &ObserveResponse, is_booting: bool) -> Option<&'static str> {
-    let exists = |path| {
-        facts
-            .files
-            .iter()
-            .any(|file| file.path == path && file.kind() != Kind::Absent)
-    };
+    let exists =
+        |path| facts.files.iter().any(|file| file.path == path && file.kind() != Kind::Absent);
     let will_finish = facts.units.iter().any(|unit| {
         unit.active_state == "activating"
             || (unit.active_state == "inactive" && unit.unit_file_state.starts_with("enabled"))

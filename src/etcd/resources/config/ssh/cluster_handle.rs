@@ -1,4 +1,5 @@
-//! `cluster.ssh`: the SSH settings that a cluster passes to its schedules, snapshots and client certificates.
+//! `cluster.ssh`: the SSH settings that a cluster passes to its schedules, snapshots and client
+//! certificates.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -45,22 +46,14 @@ pub(super) fn publish(values: &mut Access) {
         (key, login)
     };
     if let Some(handle) = values.cluster.known_mut() {
-        handle.ssh = values
-            .nodes
-            .entries
-            .clone()
-            .into_iter()
-            .map(login)
-            .collect();
+        handle.ssh = values.nodes.entries.clone().into_iter().map(login).collect();
     }
 }
 
 /// The cluster's hosts with their SSH settings; unknown until all of them are known.
 pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
     let hosts = cluster_handle::nodes(handle);
-    let Some(handle) = handle
-        .known()
-        .filter(|handle| !hosts.is_unknown && !handle.ssh.is_null())
+    let Some(handle) = handle.known().filter(|handle| !hosts.is_unknown && !handle.ssh.is_null())
     else {
         return hosts;
     };
@@ -68,12 +61,7 @@ pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
         let address = handle.members.entry(&key)?.or_default().address.decided()?;
         let is_implied =
             node.host.parse::<IpAddr>().is_ok() && address.as_ref() == Some(&node.host);
-        let login = handle
-            .ssh
-            .known()?
-            .get(&key)
-            .map(Attr::or_default)
-            .unwrap_or_default();
+        let login = handle.ssh.known()?.get(&key).map(Attr::or_default).unwrap_or_default();
         let node = NodeConfig {
             address: address.filter(|_| !is_implied),
             port: login.port.decided()?,
@@ -103,35 +91,25 @@ pub(crate) fn member_nodes(
     Ok(members.entries)
 }
 
-/// The handle to plan for a dependent. One that was stored without `ssh` is kept until the cluster changes otherwise,
-/// so that upgrading the provider plans nothing.
+/// The handle to plan for a dependent. One that was stored without `ssh` is kept until the cluster
+/// changes otherwise, so that upgrading the provider plans nothing.
 pub(super) fn plan(prior: &Access, config: &Access) -> Attr<ClusterHandle> {
     let (old, new) = (&prior.cluster, &config.cluster);
     let logins = new.member(|handle| &handle.ssh);
-    let has_pins = logins
-        .entries()
-        .any(|(_, login)| !login.pinned_host_key.is_null());
+    let has_pins = logins.entries().any(|(_, login)| !login.pinned_host_key.is_null());
     let stored = &prior.nodes;
     let keeps_nodes = !config.nodes.is_null()
         || stored.is_null()
         || cluster_handle::nodes(old).normalize(stored) == *stored;
     let is_same = !has_settings(old) && *old == without_settings(new);
-    if is_same && keeps_nodes && !has_pins {
-        old
-    } else {
-        new
-    }
-    .clone()
+    if is_same && keeps_nodes && !has_pins { old } else { new }.clone()
 }
 
 /// Enforces the cluster's pinned keys for those of `nodes` that are its hosts.
 pub(super) fn enforce(logins: &Logins, handle: &Attr<ClusterHandle>, nodes: &Nodes) {
     let Some(handle) = handle.known() else { return };
     for (key, login) in handle.ssh.entries() {
-        let host = handle
-            .members
-            .entry(key)
-            .and_then(|member| member.known()?.host.known());
+        let host = handle.members.entry(key).and_then(|member| member.known()?.host.known());
         let is_member = |node: &&NodeConfig| {
             Some(&node.host) == host
                 && node.port == login.port.cloned()
@@ -170,11 +148,8 @@ mod tests {
             members: [("1", member)].into_iter().collect(),
             ..ClusterHandle::default()
         };
-        let mut state = Access {
-            nodes: node(Some("x")),
-            cluster: cluster.into(),
-            ..Access::default()
-        };
+        let mut state =
+            Access { nodes: node(Some("x")), cluster: cluster.into(), ..Access::default() };
         publish(&mut state);
         state.cluster.or_default()
     }
@@ -188,33 +163,14 @@ mod tests {
     #[test]
     fn an_upgrade_keeps_the_stored_handle_until_the_cluster_changes() {
         let stored = without_settings(&handle().into());
-        let prior = Access {
-            nodes: nodes(&stored),
-            cluster: stored.clone(),
-            ..Access::default()
-        };
+        let prior = Access { nodes: nodes(&stored), cluster: stored.clone(), ..Access::default() };
         let planned = |handle: &ClusterHandle| {
-            plan(
-                &prior,
-                &Access {
-                    cluster: handle.clone().into(),
-                    ..Access::default()
-                },
-            )
+            plan(&prior, &Access { cluster: handle.clone().into(), ..Access::default() })
         };
         assert_eq!(planned(&handle()), stored);
-        let login = MemberLogin {
-            pinned_host_key: Attr::unknown(),
-            ..MemberLogin::default()
-        };
-        let pending = ClusterHandle {
-            ssh: [("1", login)].into_iter().collect(),
-            ..handle()
-        };
-        let changed = ClusterHandle {
-            client_port: 2381.into(),
-            ..handle()
-        };
+        let login = MemberLogin { pinned_host_key: Attr::unknown(), ..MemberLogin::default() };
+        let pending = ClusterHandle { ssh: [("1", login)].into_iter().collect(), ..handle() };
+        let changed = ClusterHandle { client_port: 2381.into(), ..handle() };
         for new in [pending, changed] {
             assert_eq!(planned(&new), Attr::Known(new));
         }

@@ -31,31 +31,28 @@ fn pinned<'a>(pins: &'a Map<String>, key: &str) -> Option<&'a str> {
     pins.entry(key)?.as_deref()
 }
 
-/// For commands that read a state file: turns the pinned keys in a resource's `attributes` into the `host_key` of `nodes`.
+/// For commands that read a state file: turns the pinned keys in a resource's `attributes` into the
+/// `host_key` of `nodes`.
 pub(crate) fn apply_stored(
     attributes: &serde_json::Value,
     nodes: &mut BTreeMap<String, NodeConfig>,
 ) {
     for (key, node) in nodes.iter_mut().filter(|(_, node)| node.host_key.is_none()) {
-        node.host_key = attributes[Common::HOST_KEYS.as_str()][key]
-            .as_str()
-            .map(str::to_owned);
+        node.host_key = attributes[Common::HOST_KEYS.as_str()][key].as_str().map(str::to_owned);
     }
 }
 
-/// The keys that are pinned now, with null for a host that was not reached yet. A key in `kept` never changes.
+/// The keys that are pinned now, with null for a host that was not reached yet. A key in `kept`
+/// never changes.
 pub(super) fn current(logins: &Logins, nodes: &Nodes, kept: &Map<String>) -> Map<String> {
     map_of(nodes.iter().filter_map(|(key, node)| {
         let found = logins.first_use(node)?.key().map(|key| key.to_string());
-        Some((
-            key.clone(),
-            pinned(kept, key).map(str::to_owned).or(found).into(),
-        ))
+        Some((key.clone(), pinned(kept, key).map(str::to_owned).or(found).into()))
     }))
 }
 
-/// Keeps the key of each node that stays on its machine; the others are known after apply. `logins` is `None` while the
-/// provider's configuration is unknown.
+/// Keeps the key of each node that stays on its machine; the others are known after apply. `logins`
+/// is `None` while the provider's configuration is unknown.
 pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Map<String> {
     let (exists, pins) = (*prior != Access::default(), &prior.host_keys);
     if exists && prior.nodes.is_equivalent(nodes) {
@@ -68,24 +65,20 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Ma
     };
     map_of(nodes.iter().filter_map(|(key, node)| {
         logins.first_use(node)?;
-        let stays = prior
-            .nodes
-            .get(key)
-            .is_some_and(|old| is_same_machine(old, node));
+        let stays = prior.nodes.get(key).is_some_and(|old| is_same_machine(old, node));
         let kept = pinned(pins, key).filter(|_| stays);
         Some((key.clone(), kept.map_or_else(Attr::unknown, Attr::from)))
     }))
 }
 
-/// An error for each host that presented another key during the refresh, unless the plan replaces its pin.
+/// An error for each host that presented another key during the refresh, unless the plan replaces
+/// its pin.
 pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Problems {
     let mut diagnostics = Problems::new();
     for (key, old) in &prior.entries {
         let new = planned.get(key);
         let stays = new.is_some_and(|new| new.host_key.is_none() && is_same_machine(old, new));
-        let mismatch = logins
-            .first_use(old)
-            .and_then(|first_use| first_use.mismatch());
+        let mismatch = logins.first_use(old).and_then(|first_use| first_use.mismatch());
         if let Some(error) = mismatch.filter(|_| stays) {
             let summary = format!("The host key of {} has changed", old.host);
             let cause = format!(
@@ -125,18 +118,11 @@ mod tests {
 
     fn logins(trusts: bool) -> Logins {
         let ssh = Value::object([("trust_on_first_use", Value::Bool(trusts))]);
-        Logins::read(
-            &model::Model::of(&Value::object([("ssh", ssh)])),
-            &mut Problems::new(),
-        )
+        Logins::read(&model::Model::of(&Value::object([("ssh", ssh)])), &mut Problems::new())
     }
 
     fn nodes(members: &[(&str, &str)]) -> Nodes {
-        let node = Value::object(
-            members
-                .iter()
-                .map(|(name, text)| (*name, Value::string(*text))),
-        );
+        let node = Value::object(members.iter().map(|(name, text)| (*name, Value::string(*text))));
         Nodes::decode(&Value::object([("1", node)]), &mut Problems::new())
     }
 
@@ -148,22 +134,12 @@ mod tests {
     fn a_pin_lasts_until_the_machine_changes() {
         let logins = logins(true);
         let planned = |before: &[(&str, &str)], after: &[(&str, &str)]| {
-            let prior = Access {
-                nodes: nodes(before),
-                host_keys: pins("pinned"),
-                ..Access::default()
-            };
-            plan(Some(&logins), &prior, &nodes(after))
-                .entry("1")
-                .cloned()
+            let prior =
+                Access { nodes: nodes(before), host_keys: pins("pinned"), ..Access::default() };
+            plan(Some(&logins), &prior, &nodes(after)).entry("1").cloned()
         };
         let (kept, reset) = (Some("pinned".into()), Some(Attr::unknown()));
-        let (a, b, x, y) = (
-            ("host", "a"),
-            ("host", "b"),
-            ("machine", "x"),
-            ("machine", "y"),
-        );
+        let (a, b, x, y) = (("host", "a"), ("host", "b"), ("machine", "x"), ("machine", "y"));
         assert_eq!(planned(&[a, x], &[a, x]), kept);
         assert_eq!(planned(&[a, x], &[b, x]), kept);
         assert_eq!(planned(&[a, x], &[a]), kept);
@@ -187,11 +163,7 @@ mod tests {
         let logins = logins(true);
         let node = |members: &[(&str, &str)]| nodes(members)["1"].clone();
         assert!(logins.existing_pin(&node(&[("host", "a")])).is_none());
-        enforce(
-            &logins,
-            &node(&[("host", "a"), ("machine", "x")]),
-            Some(KEY),
-        );
+        enforce(&logins, &node(&[("host", "a"), ("machine", "x")]), Some(KEY));
         assert!(logins.existing_pin(&node(&[("host", "a")])).is_some());
         assert!(logins.existing_pin(&node(&[("host", "b")])).is_none());
     }

@@ -1,4 +1,5 @@
-//! What resources add to SSH logins: pinned host keys, inherited settings, and the wait for new machines.
+//! What resources add to SSH logins: pinned host keys, inherited settings, and the wait for new
+//! machines.
 
 mod access;
 mod boot;

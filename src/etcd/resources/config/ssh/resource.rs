@@ -1,8 +1,8 @@
-//! The SSH concerns that all resources on hosts share: waiting for new machines, pinned host keys, and the settings that
-//! dependents inherit from their cluster.
+//! The SSH concerns that all resources on hosts share: waiting for new machines, pinned host keys,
+//! and the settings that dependents inherit from their cluster.
 //!
-//! The wrapper owns `host_keys` and `cluster.ssh`. The wrapped resource never sees them, so they do not reach its planner
-//! or the records on its hosts.
+//! The wrapper owns `host_keys` and `cluster.ssh`. The wrapped resource never sees them, so they do
+//! not reach its planner or the records on its hosts.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -47,11 +47,7 @@ impl WithSsh {
         role: Role,
         shared: &Arc<Shared>,
     ) -> Arc<dyn Resource> {
-        Arc::new(Self {
-            inner: Box::new(inner),
-            role,
-            shared: Arc::clone(shared),
-        })
+        Arc::new(Self { inner: Box::new(inner), role, shared: Arc::clone(shared) })
     }
 
     fn context(&self) -> Option<Arc<Context>> {
@@ -74,7 +70,8 @@ impl WithSsh {
         }
     }
 
-    /// Puts the attributes of this wrapper back. `source` is the plan or state that `values` derives from.
+    /// Puts the attributes of this wrapper back. `source` is the plan or state that `values`
+    /// derives from.
     fn restore(&self, values: &mut Access, source: &Access, pins: Map<String>) {
         values.host_keys = pins;
         let handle = &source.cluster;
@@ -110,10 +107,7 @@ impl WithSsh {
                 let (operation, machines) = if is_creation {
                     (Operation::Create, planned.nodes.entries.clone())
                 } else {
-                    (
-                        Operation::Update,
-                        new_machines(&prior.nodes, &planned.nodes),
-                    )
+                    (Operation::Update, new_machines(&prior.nodes, &planned.nodes))
                 };
                 let limit = planned.timeouts.limit(operation);
                 diagnostics = boot::wait(context, &machines, limit, operation).await;
@@ -131,11 +125,7 @@ impl WithSsh {
                 if !has_failed {
                     pin_remaining(context, &planned.nodes).await;
                 }
-                host_keys::current(
-                    &context.logins,
-                    &Access::of(&outcome.state).nodes,
-                    &Attr::Null,
-                )
+                host_keys::current(&context.logins, &Access::of(&outcome.state).nodes, &Attr::Null)
             }
             _ => source.host_keys.clone(),
         };
@@ -146,20 +136,14 @@ impl WithSsh {
             self.restore(state, source, pins);
         });
         diagnostics.extend(outcome.diagnostics);
-        Outcome {
-            diagnostics,
-            ..outcome
-        }
+        Outcome { diagnostics, ..outcome }
     }
 
     fn enter(&self, current: Current) -> Current {
         if let Some(context) = self.context() {
             self.enforce(&context.logins, &Access::of(&current.state));
         }
-        Current {
-            state: strip(current.state),
-            ..current
-        }
+        Current { state: strip(current.state), ..current }
     }
 }
 
@@ -249,8 +233,7 @@ impl Resource for WithSsh {
             let pins = host_keys::plan(logins, &prior, &planned.nodes);
             self.restore(planned, if is_cluster { &prior } else { &proposed }, pins);
             if let Some(logins) = logins.filter(|_| self.role != Role::Snapshot) {
-                plan.diagnostics
-                    .extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
+                plan.diagnostics.extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
             }
         });
         plan
@@ -323,23 +306,15 @@ fn new_machines(prior: &Nodes, planned: &Nodes) -> BTreeMap<String, NodeConfig> 
 /// Logs in to hosts that have no pinned key because the change did not need them.
 async fn pin_remaining(context: &Context, planned: &Nodes) {
     let nodes = planned.entries.clone().into_values();
-    let is_unpinned = |node: &NodeConfig| {
-        context
-            .logins
-            .first_use(node)
-            .is_some_and(|pin| pin.key().is_none())
-    };
-    let targets = nodes
-        .filter(is_unpinned)
-        .filter_map(|node| context.target(&node).ok());
+    let is_unpinned =
+        |node: &NodeConfig| context.logins.first_use(node).is_some_and(|pin| pin.key().is_none());
+    let targets = nodes.filter(is_unpinned).filter_map(|node| context.target(&node).ok());
     // A host that is down is pinned by a later refresh.
     join_all(targets.map(|target| async move { context.pool.node(&target).await.ok() })).await;
 }
 
 fn nodes_of(issuer: &mut Attr<IssuerHandle>) -> impl Iterator<Item = &mut IssuerNode> {
-    let nodes = issuer
-        .known_mut()
-        .and_then(|issuer| issuer.nodes.known_mut());
+    let nodes = issuer.known_mut().and_then(|issuer| issuer.nodes.known_mut());
     nodes.into_iter().flatten().filter_map(Attr::known_mut)
 }
 
@@ -347,11 +322,7 @@ fn nodes_of(issuer: &mut Attr<IssuerHandle>) -> impl Iterator<Item = &mut Issuer
 fn publish_in_issuer(values: &mut Access) {
     for node in nodes_of(&mut values.issuer) {
         let key = node.key.or_default();
-        node.host_key = match values
-            .nodes
-            .get(&key)
-            .and_then(|node| node.host_key.as_deref())
-        {
+        node.host_key = match values.nodes.get(&key).and_then(|node| node.host_key.as_deref()) {
             Some(configured) => configured.into(),
             None if values.host_keys.is_unknown() => Attr::unknown(),
             None => values.host_keys.entry(&key).cloned().unwrap_or_default(),
@@ -359,12 +330,10 @@ fn publish_in_issuer(values: &mut Access) {
     }
 }
 
-/// The host keys of a CA that is being created are as unknown as its fingerprint. A cluster is planned without both.
+/// The host keys of a CA that is being created are as unknown as its fingerprint. A cluster is
+/// planned without both.
 fn drop_pending_keys(issuer: &mut Attr<IssuerHandle>) {
-    if issuer
-        .member(|issuer| &issuer.root_fingerprint)
-        .is_unknown()
-    {
+    if issuer.member(|issuer| &issuer.root_fingerprint).is_unknown() {
         for node in nodes_of(issuer) {
             node.host_key = node.host_key.cloned().into();
         }

@@ -1,7 +1,8 @@
 //! The `cluster` argument of actions: a whole `etcd_cluster` resource.
 //!
-//! An action cannot read the state, and the record on the hosts is neither trusted nor always current. Core converts the
-//! resource to the argument's type, which drops every attribute that the type does not list.
+//! An action cannot read the state, and the record on the hosts is neither trusted nor always
+//! current. Core converts the resource to the argument's type, which drops every attribute that the
+//! type does not list.
 
 use model::{Attr, Attribute, AttributeName, Mode, Model, Object, Problem, Problems, Type};
 use planner::{
@@ -16,7 +17,8 @@ use planner::{
 
 pub(super) const NAME: AttributeName = AttributeName::new("cluster");
 
-/// Computed attributes that an operation needs. `status` is unknown whenever the same run changes the cluster.
+/// Computed attributes that an operation needs. `status` is unknown whenever the same run changes
+/// the cluster.
 const COMPUTED: [AttributeName; 5] = [
     Config::CERTIFICATE_SCOPE,
     Common::HOST_KEYS,
@@ -25,7 +27,8 @@ const COMPUTED: [AttributeName; 5] = [
     Reports::STATUS,
 ];
 
-/// The argument, with these attributes of the resource. All are optional, so that a wrong value gets the error of [`check`].
+/// The argument, with these attributes of the resource. All are optional, so that a wrong value
+/// gets the error of [`check`].
 pub(super) fn attribute(members: impl IntoIterator<Item = (&'static str, Type)>) -> Attribute {
     let mut object = Object::default();
     for (name, ty) in members {
@@ -35,8 +38,8 @@ pub(super) fn attribute(members: impl IntoIterator<Item = (&'static str, Type)>)
     Attribute::required(
         NAME.as_str(),
         Type::Object(object),
-        "The whole resource, such as `etcd_cluster.k8s`, and not its `cluster` attribute. It has the same \
-         attributes as [`etcd_cluster`](../resources/cluster.md).",
+        "The whole resource, such as `etcd_cluster.k8s`, and not its `cluster` attribute. It has \
+         the same attributes as [`etcd_cluster`](../resources/cluster.md).",
     )
 }
 
@@ -47,11 +50,7 @@ pub(super) fn definition() -> Vec<(&'static str, Type)> {
         !is_secret && (attribute.mode != Mode::Computed || is_among(&COMPUTED, attribute))
     };
     let attributes = Config::block().attributes.into_iter().filter(is_needed);
-    let needed = [
-        RestoreConfig::FROM,
-        RestoreConfig::TRIGGER,
-        RestoreConfig::GONE_NODES,
-    ];
+    let needed = [RestoreConfig::FROM, RestoreConfig::TRIGGER, RestoreConfig::GONE_NODES];
     let mut restore = RestoreConfig::block();
     restore.attributes.retain(|one| is_among(&needed, one));
     restore.blocks.clear();
@@ -73,14 +72,13 @@ pub(super) fn check<M>(cluster: &Attr<M>, lacks: impl FnOnce(&M) -> bool) -> Pro
     if !cluster.is_null() && !cluster.known().is_some_and(lacks) {
         return Problems::new();
     }
-    let detail = "Set cluster to a whole etcd_cluster resource, such as etcd_cluster.k8s, and not to its \
-         cluster attribute.";
-    Problem::error("Invalid cluster reference", detail)
-        .at(NAME)
-        .into()
+    let detail = "Set cluster to a whole etcd_cluster resource, such as etcd_cluster.k8s, and not \
+                  to its cluster attribute.";
+    Problem::error("Invalid cluster reference", detail).at(NAME).into()
 }
 
-/// Points diagnostics at the argument, because the action does not have the attributes of the resource.
+/// Points diagnostics at the argument, because the action does not have the attributes of the
+/// resource.
 pub(super) fn blame(diagnostics: &Problems) -> Problems {
     let mut moved = Problems::new();
     for diagnostic in diagnostics.iter() {
@@ -98,10 +96,7 @@ mod tests {
     #[test]
     fn the_definition_has_what_identifies_a_cluster_and_no_secret() {
         let names: Vec<&str> = definition().into_iter().map(|(name, _)| name).collect();
-        for name in COMPUTED
-            .into_iter()
-            .chain([Common::NODES, Config::ISSUER, Config::VERSION])
-        {
+        for name in COMPUTED.into_iter().chain([Common::NODES, Config::ISSUER, Config::VERSION]) {
             assert!(names.contains(&name.as_str()), "{name}");
         }
         assert!(!names.contains(&Config::ISSUER_PASSWORD.as_str()));

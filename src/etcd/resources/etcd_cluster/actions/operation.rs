@@ -27,8 +27,8 @@ use crate::{
     remote::{hosts::Hosts, session},
 };
 
-const NOTHING_CHANGED: &str = "Nothing was changed.\nHint: An action repairs nothing. Resolve this, usually with \
-    `tofu apply`, and invoke the action again.";
+const NOTHING_CHANGED: &str = "Nothing was changed.\nHint: An action repairs nothing. Resolve \
+                               this, usually with `tofu apply`, and invoke the action again.";
 
 const START_OVER: &str =
     "Completed steps are kept. Invoking the action again repeats all of its steps.";
@@ -37,8 +37,8 @@ const START_OVER: &str =
 struct Arguments {
     /// Declared by [`argument::attribute`].
     cluster: Attr<Config>,
-    /// Provisioner password of a step-ca that this provider does not manage. Use an ephemeral value, because Terraform stores
-    /// any other in a saved plan.
+    /// Provisioner password of a step-ca that this provider does not manage. Use an ephemeral
+    /// value, because Terraform stores any other in a saved plan.
     #[tf(optional, sensitive, write_only)]
     issuer_password: Attr<String>,
 }
@@ -58,34 +58,35 @@ fn text(operation: Operation) -> Text {
         Operation::Compact => Text {
             type_name: "etcd_compact",
             noun: "Compaction",
-            summary: "Compacts the key history of a cluster to its current revision. To shrink the database \
-                 files afterwards, use [`etcd_defragment`](defragment.md).",
-            effect: "All earlier revisions are discarded. Clients that watch or read them must resynchronize, and \
-                 point-in-time recovery cannot restore those that it has not saved yet.",
+            summary: "Compacts the key history of a cluster to its current revision. To shrink \
+                      the database files afterwards, use [`etcd_defragment`](defragment.md).",
+            effect: "All earlier revisions are discarded. Clients that watch or read them must \
+                     resynchronize, and point-in-time recovery cannot restore those that it has \
+                     not saved yet.",
         },
         Operation::Defragment => Text {
             type_name: "etcd_defragment",
             noun: "Defragmentation",
-            summary: "Defragments the database of every member of a cluster, one at a time and the leader last. \
-                 It does not disarm a `NOSPACE` alarm; an apply does.",
-            effect: "A member serves no requests while it is defragmented. A single-member cluster is \
-                 unavailable meanwhile.",
+            summary: "Defragments the database of every member of a cluster, one at a time and \
+                      the leader last. It does not disarm a `NOSPACE` alarm; an apply does.",
+            effect: "A member serves no requests while it is defragmented. A single-member \
+                     cluster is unavailable meanwhile.",
         },
         Operation::ReissueCertificates => Text {
             type_name: "etcd_reissue_certificates",
             noun: "Certificate reissue",
-            summary: "Reissues the peer, server and client certificates of every member of a cluster, as a change \
-                 of `renew_trigger` does.",
-            effect: "No member restarts, and new connections use the new certificates. The private keys do not \
-                 change, and the previous certificates are not revoked.",
+            summary: "Reissues the peer, server and client certificates of every member of a \
+                      cluster, as a change of `renew_trigger` does.",
+            effect: "No member restarts, and new connections use the new certificates. The \
+                     private keys do not change, and the previous certificates are not revoked.",
         },
         Operation::Restart => Text {
             type_name: "etcd_restart",
             noun: "Rolling restart",
-            summary: "Restarts every member of a cluster, one at a time and the leader last, as a change of \
-                 `restart_trigger` does.",
-            effect: "Clients of a member must reconnect when it restarts. A single-member cluster is unavailable \
-                 meanwhile.",
+            summary: "Restarts every member of a cluster, one at a time and the leader last, as a \
+                      change of `restart_trigger` does.",
+            effect: "Clients of a member must reconnect when it restarts. A single-member cluster \
+                     is unavailable meanwhile.",
         },
     }
 }
@@ -104,10 +105,7 @@ struct Admitted {
 
 impl OperationAction {
     pub(super) fn new(operation: Operation, shared: &Arc<Shared>) -> Self {
-        Self {
-            operation,
-            shared: Arc::clone(shared),
-        }
+        Self { operation, shared: Arc::clone(shared) }
     }
 
     /// Such as `Compaction of cluster k8s`.
@@ -141,10 +139,8 @@ impl OperationAction {
         if facts.values().all(|fact| fact.known().is_none()) {
             return Err(unobserved(&target.hosts, &facts, &failures));
         }
-        let view = View {
-            before: Some(before),
-            ..View::of(target.desired.clone(), Observed::of(facts))
-        };
+        let view =
+            View { before: Some(before), ..View::of(target.desired.clone(), Observed::of(facts)) };
         let problems = Desired::check(Stage::Change, &view);
         if problems.has_errors() {
             return Err(problems);
@@ -154,11 +150,7 @@ impl OperationAction {
             let what = self.title(cluster);
             return Err(diagnostics::blocked(&what, &outlook.blocked, NOTHING_CHANGED).into());
         }
-        Ok(Admitted {
-            target,
-            view,
-            outlook,
-        })
+        Ok(Admitted { target, view, outlook })
     }
 
     /// The steps as a paragraph of the plan.
@@ -166,20 +158,15 @@ impl OperationAction {
         let context = ready(&self.shared.get()).ok();
         let known = cluster.known().filter(|_| cluster.is_wholly_known());
         let Some((context, cluster)) = context.zip(known) else {
-            return Ok("The steps cannot be listed, because this run first changes the cluster or the provider's \
-                 configuration."
+            return Ok("The steps cannot be listed, because this run first changes the cluster \
+                       or the provider's configuration."
                 .to_owned());
         };
-        let Admitted {
-            target, outlook, ..
-        } = Box::pin(self.admit(&context, cluster)).await?;
+        let Admitted { target, outlook, .. } = Box::pin(self.admit(&context, cluster)).await?;
         if self.operation == Operation::ReissueCertificates
             && let Err(why) = certify::registered(&target.ca, &target.desired).await
         {
-            let reason = format!(
-                "the CA {} is unavailable: {why}",
-                target.desired.issuer.name
-            );
+            let reason = format!("the CA {} is unavailable: {why}", target.desired.issuer.name);
             let what = self.title(cluster);
             return Err(diagnostics::blocked(&what, &[reason], NOTHING_CHANGED).into());
         }
@@ -190,11 +177,7 @@ impl OperationAction {
         let context = ready(&self.shared.get())?;
         let mut cluster = config.cluster.or_default();
         let what = self.title(&cluster);
-        let Admitted {
-            target,
-            view,
-            outlook,
-        } = Box::pin(self.admit(&context, &cluster)).await?;
+        let Admitted { target, view, outlook } = Box::pin(self.admit(&context, &cluster)).await?;
         cluster.issuer_password = config.issuer_password;
 
         let owner = target.desired.owner();
@@ -213,19 +196,17 @@ impl OperationAction {
         let limits = context.limits(cluster.common.timeouts.limit(timeouts::Operation::Update));
         let ran = Box::pin(work::run(job, limits, Some(progress))).await;
         locked.release().await;
-        ran.result
-            .map_err(|error| diagnostics::run(&what, &error, START_OVER).into())
+        ran.result.map_err(|error| diagnostics::run(&what, &error, START_OVER).into())
     }
 }
 
 impl Arguments {
-    /// Decodes and checks a configuration. Core has not checked the numbers in a cluster that is written by hand.
+    /// Decodes and checks a configuration. Core has not checked the numbers in a cluster that is
+    /// written by hand.
     fn read(config: &Value) -> (Self, Problems) {
         let mut found = Problems::new();
         let read = Self::from_value(config, &mut found);
-        found.extend(argument::check(&read.cluster, |cluster| {
-            cluster.common.nodes.is_null()
-        }));
+        found.extend(argument::check(&read.cluster, |cluster| cluster.common.nodes.is_null()));
         (read, argument::blame(&found))
     }
 }
@@ -233,18 +214,13 @@ impl Arguments {
 /// Rejects a reissue from an unmanaged CA without its password.
 fn check_password(config: &Arguments) -> Problems {
     let issuer = config.cluster.member(|cluster| &cluster.issuer);
-    let is_unmanaged = issuer
-        .member(|issuer| &issuer.nodes)
-        .known()
-        .is_some_and(Vec::is_empty);
+    let is_unmanaged = issuer.member(|issuer| &issuer.nodes).known().is_some_and(Vec::is_empty);
     if !is_unmanaged || !config.issuer_password.is_null() {
         return Problems::new();
     }
-    let detail = "The cluster's CA is not managed by this provider, and signs certificates only with its \
-         provisioner password. Set issuer_password in this action.";
-    Problem::error("Missing provisioner password", detail)
-        .at(Arguments::ISSUER_PASSWORD)
-        .into()
+    let detail = "The cluster's CA is not managed by this provider, and signs certificates only \
+                  with its provisioner password. Set issuer_password in this action.";
+    Problem::error("Missing provisioner password", detail).at(Arguments::ISSUER_PASSWORD).into()
 }
 
 #[async_trait]
@@ -254,24 +230,19 @@ impl Action for OperationAction {
     }
 
     fn schema(&self) -> Schema {
-        let Text {
-            summary, effect, ..
-        } = text(self.operation);
+        let Text { summary, effect, .. } = text(self.operation);
         let mut attributes = vec![argument::attribute(argument::definition())];
         if self.operation == Operation::ReissueCertificates {
-            attributes.extend(
-                Arguments::block()
-                    .attribute(Arguments::ISSUER_PASSWORD.as_str())
-                    .cloned(),
-            );
+            attributes
+                .extend(Arguments::block().attribute(Arguments::ISSUER_PASSWORD.as_str()).cloned());
         }
         Schema {
             version: 0,
             block: Block {
                 description: format!(
-                    "{summary}\n\n~> **Note:** {effect}\n\nThe action repairs no drift, and uses the cluster's \
-                     `timeouts.update`. It needs Terraform 1.14 or later; see \
-                     [Run a one-off operation](../guides/maintenance.md#run-a-one-off-operation)."
+                    "{summary}\n\n~> **Note:** {effect}\n\nThe action repairs no drift, and uses \
+                     the cluster's `timeouts.update`. It needs Terraform 1.14 or later; see [Run \
+                     a one-off operation](../guides/maintenance.md#run-a-one-off-operation)."
                 ),
                 attributes,
                 blocks: Vec::new(),

@@ -18,11 +18,13 @@ use crate::{
     etcd_snapshot::{Config, EtcdSnapshot},
 };
 
-const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and prints its location. It has the \
-    destinations and the encryption of [the resource `etcd_snapshot`](../resources/snapshot.md), but records nothing in \
-    the state.\n\n~> **Note:** Set write-only attributes from ephemeral values. Terraform stores any other value of an \
-    action in a saved plan.\n\nThe action needs Terraform 1.14 or later; see \
-    [Run a one-off operation](../guides/maintenance.md#run-a-one-off-operation).";
+const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and prints its \
+                           location. It has the destinations and the encryption of [the resource \
+                           `etcd_snapshot`](../resources/snapshot.md), but records nothing in the \
+                           state.\n\n~> **Note:** Set write-only attributes from ephemeral \
+                           values. Terraform stores any other value of an action in a saved \
+                           plan.\n\nThe action needs Terraform 1.14 or later; see [Run a one-off \
+                           operation](../guides/maintenance.md#run-a-one-off-operation).";
 
 /// The argument in which the action differs from the resource.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -73,23 +75,19 @@ fn creation(config: &Value) -> Change {
 
 /// Rejects a `node` that the cluster does not have.
 fn check_node(config: &Config) -> Problems {
-    let members = config
-        .cluster
-        .known()
-        .and_then(|cluster| cluster.members.known());
+    let members = config.cluster.known().and_then(|cluster| cluster.members.known());
     match config.node.known().zip(members) {
         Some((node, members)) if !members.contains_key(node) => {
             let detail =
                 format!("The cluster has no node \"{node}\". Set node to one of its node keys.");
-            Problem::error("Unknown node", detail)
-                .at(Config::NODE)
-                .into()
+            Problem::error("Unknown node", detail).at(Config::NODE).into()
         }
         _ => Problems::new(),
     }
 }
 
-/// Terraform does not remove write-only values from the plan of an action, but it hides sensitive ones.
+/// Terraform does not remove write-only values from the plan of an action, but it hides sensitive
+/// ones.
 fn hide_secrets(block: &mut Block) {
     for attribute in &mut block.attributes {
         attribute.sensitive |= attribute.write_only;
@@ -123,9 +121,8 @@ impl Action for SnapshotAction {
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        let mut found = argument::check(&Arguments::of(config).cluster, |whole| {
-            whole.cluster.is_null()
-        });
+        let mut found =
+            argument::check(&Arguments::of(config).cluster, |whole| whole.cluster.is_null());
         if !found.has_errors() {
             let values = as_resource(config);
             found = self.resource.validate(&values.to_value()).await;
@@ -159,8 +156,8 @@ impl Action for SnapshotAction {
             biased;
             outcome = self.resource.create(creation(&config)) => outcome,
             true = stopped => {
-                let detail = "The cluster is unchanged, and the snapshot may not have been stored. Invoke the \
-                     action again to take a new one.";
+                let detail = "The cluster is unchanged, and the snapshot may not have been stored. \
+                              Invoke the action again to take a new one.";
                 return Problem::error("The snapshot was canceled", detail).into();
             }
         };
@@ -179,15 +176,8 @@ mod tests {
     fn rejects_a_node_that_the_cluster_lacks() {
         let has_errors = |node: &str| {
             let members = [("1", Attr::Null)].into_iter().collect();
-            let cluster = ClusterHandle {
-                members,
-                ..ClusterHandle::default()
-            }
-            .into();
-            let config = Config {
-                node: node.into(),
-                ..Config::default()
-            };
+            let cluster = ClusterHandle { members, ..ClusterHandle::default() }.into();
+            let config = Config { node: node.into(), ..Config::default() };
             let mut config = config.to_value();
             Arguments::edit(&mut config, |config| {
                 config.cluster = Cluster { cluster }.into();

@@ -38,18 +38,16 @@ struct Probes {
     commits: bool,
 }
 
-/// Observes all hosts concurrently, and again those whose data appears lost: it may have been created during the first
-/// round, or be in other directories than configured. With `tries_ca`, each host also probes the CA.
+/// Observes all hosts concurrently, and again those whose data appears lost: it may have been
+/// created during the first round, or be in other directories than configured. With `tries_ca`,
+/// each host also probes the CA.
 pub(super) async fn all(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
     tries_ca: bool,
 ) -> (Facts, Vec<HostError>) {
-    let probes = Probes {
-        ca: tries_ca,
-        commits: true,
-    };
+    let probes = Probes { ca: tries_ca, commits: true };
     Box::pin(with_probes(hosts, desired, limit, probes)).await
 }
 
@@ -59,10 +57,7 @@ pub(super) async fn refresh(
     desired: &Desired,
     limit: Duration,
 ) -> (Facts, Vec<HostError>) {
-    let probes = Probes {
-        ca: true,
-        commits: false,
-    };
+    let probes = Probes { ca: true, commits: false };
     let started = Instant::now();
     let (facts, troubles) = loop {
         // An unreachable host delays the result, so what counts is when the members were queried.
@@ -74,10 +69,7 @@ pub(super) async fn refresh(
         }
         sleep(Duration::from_secs(1)).await;
     };
-    (
-        add_members_in_rotation(hosts, desired, facts, limit).await,
-        troubles,
-    )
+    (add_members_in_rotation(hosts, desired, facts, limit).await, troubles)
 }
 
 async fn with_probes(
@@ -105,12 +97,9 @@ async fn of_nodes(
     probes: Probes,
 ) -> (Facts, Vec<HostError>) {
     let owner = names::owner(&desired.name);
-    // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for that.
-    let issuers = if probes.ca {
-        vec![desired.issuer.file_path()]
-    } else {
-        Vec::new()
-    };
+    // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for
+    // that.
+    let issuers = if probes.ca { vec![desired.issuer.file_path()] } else { Vec::new() };
     let request = |key: &NodeKey| {
         let mut request = request(desired, key);
         request.issuers.clone_from(&issuers);
@@ -123,9 +112,7 @@ async fn of_nodes(
     let mut observed = Observed::of(facts);
     let again = |observed: &Observed, key: &NodeKey| {
         let mut request = request(key);
-        request
-            .files
-            .extend(data(&observed.located(desired, key), key));
+        request.files.extend(data(&observed.located(desired, key), key));
         let (key, owner) = (key.clone(), &owner);
         async move {
             let response = tokio::time::timeout(limit, hosts.observe(&key, request)).await;
@@ -155,8 +142,8 @@ async fn of_nodes(
     (observed.hosts, troubles)
 }
 
-/// Queries members again that an unfinished CA rotation or takeover has moved to other roots. The plan that resumes it needs
-/// their member list.
+/// Queries members again that an unfinished CA rotation or takeover has moved to other roots. The
+/// plan that resumes it needs their member list.
 async fn add_members_in_rotation(
     hosts: &Hosts,
     desired: &Desired,
@@ -174,24 +161,14 @@ async fn add_members_in_rotation(
             ca_path: other_trusted_roots(desired, &observed, key)?.to_owned(),
             ..member(&with_issuer, key)
         };
-        let request = ObserveRequest {
-            etcd: vec![query],
-            ..ObserveRequest::default()
-        };
-        Some(async move {
-            (
-                key,
-                tokio::time::timeout(limit, hosts.observe(key, request)).await,
-            )
-        })
+        let request = ObserveRequest { etcd: vec![query], ..ObserveRequest::default() };
+        Some(async move { (key, tokio::time::timeout(limit, hosts.observe(key, request)).await) })
     });
     let queries: Vec<_> = queries.collect();
     for (key, response) in join_all(queries).await {
         if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
         {
-            host.etcd_in_rotation = from_response(response, "")
-                .etcd
-                .filter(|etcd| etcd.reachable);
+            host.etcd_in_rotation = from_response(response, "").etcd.filter(|etcd| etcd.reachable);
         }
     }
     observed.hosts
@@ -212,13 +189,15 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Client.as_str()),
     };
     if desired.trust != Trust::Issuer {
-        // The previous tool's certificates are only certain to be valid for the name that clients use.
+        // The previous tool's certificates are only certain to be valid for the name that clients
+        // use.
         return EtcdQuery {
             endpoint: desired.client_url(&desired.nodes[key]),
             ca_path: desired.trusted_path(),
             certificate_path: format!("{stem}.crt"),
             key_path: format!("{stem}.key"),
-            // This copy exists only where the member rejects its server certificate, or another one was named.
+            // This copy exists only where the member rejects its server certificate, or another one
+            // was named.
             preferred_stem: if desired.trust == Trust::Kept {
                 kept_stem(&desired.name, key, Role::Client)
             } else {
@@ -254,18 +233,11 @@ pub(super) fn remote_member(desired: &Desired, key: &NodeKey, endpoint: String) 
     }
 }
 
-/// How the helper on a node's host reaches departing members, and those that a forced new cluster would exclude.
+/// How the helper on a node's host reaches departing members, and those that a forced new cluster
+/// would exclude.
 fn other_member_queries(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
-    let former = desired
-        .change
-        .former
-        .iter()
-        .map(|former| former.client_url.clone());
-    let exceptions = desired
-        .change
-        .exceptions
-        .iter()
-        .flat_map(|exceptions| &exceptions.without);
+    let former = desired.change.former.iter().map(|former| former.client_url.clone());
+    let exceptions = desired.change.exceptions.iter().flat_map(|exceptions| &exceptions.without);
     let left = exceptions.filter(|other| *other != key);
     let left = left.map(|other| desired.client_url(&desired.nodes[other]));
     let query = |endpoint| remote_member(desired, key, endpoint);
@@ -275,10 +247,7 @@ fn other_member_queries(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
 /// Queries whether the member left by an earlier creation was started and has a leader.
 pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
     ObserveRequest {
-        files: vec![FileQuery {
-            path: reach.wal.clone(),
-            content: false,
-        }],
+        files: vec![FileQuery { path: reach.wal.clone(), content: false }],
         etcd: vec![EtcdQuery {
             endpoint: reach.endpoint.clone(),
             ca_path: reach.ca_path.clone(),
@@ -290,8 +259,8 @@ pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
     }
 }
 
-/// The request before a creation. It also probes peer connectivity, since no member is listening yet that the probe
-/// could disturb.
+/// The request before a creation. It also probes peer connectivity, since no member is listening
+/// yet that the probe could disturb.
 pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         dials: peer_ports(desired, key),
@@ -336,10 +305,7 @@ pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
 
 /// Queries the existence and permissions of files, and a user's account.
 pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
-    let query = |path| FileQuery {
-        path,
-        content: false,
-    };
+    let query = |path| FileQuery { path, content: false };
     ObserveRequest {
         files: paths.into_iter().map(query).collect(),
         users: vec![user.to_owned()],
@@ -361,11 +327,7 @@ pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
 pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let paths = desired.paths(key);
     let all = paths.contents().into_iter().chain(paths.directories());
-    all.map(|path| FileQuery {
-        path,
-        content: false,
-    })
-    .collect()
+    all.map(|path| FileQuery { path, content: false }).collect()
 }
 
 /// Where the member of a node listens for clients and peers.
@@ -379,27 +341,21 @@ fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
     ListenerQuery {
         owner: names::owner(&desired.name),
         unit: names::unit(&desired.name, key),
-        addresses: addresses
-            .map(|address| SocketAddr::from(address).to_string())
-            .into(),
+        addresses: addresses.map(|address| SocketAddr::from(address).to_string()).into(),
     }
 }
 
 /// Queries everything that drift, plan and status are derived from.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
-    let renewals = renewals
-        .iter()
-        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
+    let renewals =
+        renewals.iter().flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
     let [defragmentation, _] = defragmentation_units(&desired.name);
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
     let (dials, firewall_address) = if desired.change.former_places.is_empty() {
         (Vec::new(), String::new())
     } else {
-        (
-            peer_ports(desired, key),
-            desired.nodes[key].address.to_string(),
-        )
+        (peer_ports(desired, key), desired.nodes[key].address.to_string())
     };
     ObserveRequest {
         dials,
@@ -434,35 +390,21 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
 }
 
 fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
-    let plain = |path: String| FileQuery {
-        path,
-        content: false,
-    };
+    let plain = |path: String| FileQuery { path, content: false };
 
     let binaries = names::binaries(&desired.version);
     let mut queries = vec![
         plain(desired.issuer.root_path()),
-        FileQuery {
-            path: desired.issuer.file_path(),
-            content: true,
-        },
+        FileQuery { path: desired.issuer.file_path(), content: true },
         plain(format!("/opt/step/{}/step", version::STEP)),
         plain(names::kept(&desired.name, &desired.version)),
         plain(names::tmpfiles_rule(&desired.name)),
         plain(names::VENDOR_TMPFILES.to_owned()),
     ];
     queries.extend(data(desired, key));
-    queries.extend(
-        desired
-            .disks
-            .ancestors()
-            .map(|(_, path)| plain(path.to_owned())),
-    );
+    queries.extend(desired.disks.ancestors().map(|(_, path)| plain(path.to_owned())));
     queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
-    let directories = desired
-        .shared_directories()
-        .into_iter()
-        .map(|(path, _)| path.to_owned());
+    let directories = desired.shared_directories().into_iter().map(|(path, _)| path.to_owned());
     let mut of_binaries = names::binary_directories(&desired.version);
     of_binaries.push(desired.binary_link().0);
     queries.extend(directories.chain(of_binaries).map(plain));
@@ -478,16 +420,10 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     if desired.checks_revocation {
         let name = &desired.name;
         queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));
-        queries.push(FileQuery {
-            path: revocation::list_path(name),
-            content: true,
-        });
+        queries.push(FileQuery { path: revocation::list_path(name), content: true });
     }
     let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
-    queries.extend(written.into_iter().map(|file| FileQuery {
-        path: file.path,
-        content: true,
-    }));
+    queries.extend(written.into_iter().map(|file| FileQuery { path: file.path, content: true }));
     let [defragmentation, _] = defragmentation_units(&desired.name);
     if desired.defragmentation_hour.is_none() {
         // It may remain from an earlier configuration.
@@ -508,15 +444,11 @@ fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery
             }
         })
         .to_vec();
-    certificates.push(CertificateQuery {
-        path: desired.issuer.root_path(),
-        ..CertificateQuery::default()
-    });
+    certificates
+        .push(CertificateQuery { path: desired.issuer.root_path(), ..CertificateQuery::default() });
     if desired.trust != Trust::Issuer {
-        certificates.push(CertificateQuery {
-            path: desired.trusted_path(),
-            ..CertificateQuery::default()
-        });
+        certificates
+            .push(CertificateQuery { path: desired.trusted_path(), ..CertificateQuery::default() });
         certificates.extend(Role::ALL.map(|role| {
             let stem = kept_stem(&desired.name, key, role);
             CertificateQuery {

@@ -13,18 +13,13 @@ use planner::{
 use super::remote_member;
 use crate::remote::{facts, hosts::Hosts};
 
-/// How the helper on a node's host reaches an old member, whose certificate has none of this cluster's names.
+/// How the helper on a node's host reaches an old member, whose certificate has none of this
+/// cluster's names.
 pub(crate) fn old_member(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
     if desired.migration.is_plaintext() {
-        return EtcdQuery {
-            endpoint,
-            ..EtcdQuery::default()
-        };
+        return EtcdQuery { endpoint, ..EtcdQuery::default() };
     }
-    EtcdQuery {
-        server_name: String::new(),
-        ..remote_member(desired, key, endpoint)
-    }
+    EtcdQuery { server_name: String::new(), ..remote_member(desired, key, endpoint) }
 }
 
 /// Queries the old members from every observed host, unless they are known to have left.
@@ -42,9 +37,7 @@ pub(crate) async fn add_old_members(
     let queries = keys.into_iter().map(|key| async move {
         let endpoints = desired.migration.endpoints.iter();
         let request = ObserveRequest {
-            etcd: endpoints
-                .map(|endpoint| old_member(desired, key, endpoint.clone()))
-                .collect(),
+            etcd: endpoints.map(|endpoint| old_member(desired, key, endpoint.clone())).collect(),
             ..ObserveRequest::default()
         };
         let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
@@ -64,7 +57,8 @@ pub(crate) async fn add_old_members(
     }
 }
 
-/// Presents a new member's peer certificate to the old members, whose peers may have another CA than their clients.
+/// Presents a new member's peer certificate to the old members, whose peers may have another CA
+/// than their clients.
 async fn add_peer_responses(
     hosts: &Hosts,
     desired: &Desired,
@@ -79,10 +73,7 @@ async fn add_peer_responses(
         .old_members
         .values_mut()
         .filter_map(|etcd| {
-            let own = etcd
-                .members
-                .iter()
-                .find(|member| member.id == etcd.member_id)?;
+            let own = etcd.members.iter().find(|member| member.id == etcd.member_id)?;
             let query = EtcdQuery {
                 certificate_path: format!("{stem}.crt"),
                 key_path: format!("{stem}.key"),
@@ -95,20 +86,12 @@ async fn add_peer_responses(
     if members.is_empty() {
         return;
     }
-    let request = ObserveRequest {
-        etcd,
-        ..ObserveRequest::default()
-    };
+    let request = ObserveRequest { etcd, ..ObserveRequest::default() };
     let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
-    let mut peers = response
-        .into_iter()
-        .flatten()
-        .flat_map(|response| response.etcd);
+    let mut peers = response.into_iter().flatten().flat_map(|response| response.etcd);
     for member in members {
-        let unanswered = || EtcdFact {
-            error: "its host did not answer".to_owned(),
-            ..EtcdFact::default()
-        };
+        let unanswered =
+            || EtcdFact { error: "its host did not answer".to_owned(), ..EtcdFact::default() };
         member.peer = Some(Box::new(peers.next().map_or_else(unanswered, facts::etcd)));
     }
 }

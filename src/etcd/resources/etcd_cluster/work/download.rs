@@ -14,21 +14,16 @@ const MAX_DELTAS: usize = 1500;
 impl ClusterWork<'_> {
     /// What a host needs to download an object. Returns `None` if it must be streamed.
     async fn link(&self, backup: &Backup) -> Result<Option<DownloadSnapshotRequest>, HostError> {
-        let streams = self
-            .config
-            .restore
-            .member(|restore| &restore.stream_through_controller);
+        let streams = self.config.restore.member(|restore| &restore.stream_through_controller);
         if streams.is_true() {
             return Ok(None);
         }
-        Ok(Box::pin(backup.access())
-            .await?
-            .map(|(link, file_key)| DownloadSnapshotRequest {
-                header: None,
-                url: link.url,
-                ca_pem: link.ca_pem.unwrap_or_default(),
-                file_key: file_key.expose().to_vec(),
-            }))
+        Ok(Box::pin(backup.access()).await?.map(|(link, file_key)| DownloadSnapshotRequest {
+            header: None,
+            url: link.url,
+            ca_pem: link.ca_pem.unwrap_or_default(),
+            file_key: file_key.expose().to_vec(),
+        }))
     }
 
     /// Stages the snapshot on a host. Returns `None` if it must be streamed instead.
@@ -43,18 +38,12 @@ impl ClusterWork<'_> {
         };
         let path = header.path.clone();
         request.header = Some(header);
-        let staged = self
-            .hosts
-            .call(key, "DownloadSnapshot", |mut client| async move {
-                client.download_snapshot(request).await
-            });
+        let staged = self.hosts.call(key, "DownloadSnapshot", |mut client| async move {
+            client.download_snapshot(request).await
+        });
         let progress = Progress::bytes(format!("downloading the backup on node {key}"));
         let node = self.hosts.node(key).await?;
-        unless_download_failed(
-            progress
-                .follow(&node, (&path, Some(backup.size())), staged)
-                .await,
-        )
+        unless_download_failed(progress.follow(&node, (&path, Some(backup.size())), staged).await)
     }
 
     /// The downloads of all deltas, or none if they must be streamed.
@@ -84,7 +73,9 @@ pub(super) fn unless_download_failed<T>(
         && let Some(failure) = source.failure()
         && failure.kind() == Kind::DownloadFailed
     {
-        tracing::warn!(node = %key, why = failure.message, "streaming the backup through the controller");
+        tracing::warn!(
+            node = %key, why = failure.message, "streaming the backup through the controller"
+        );
         return Ok(None);
     }
     result.map(Some)

@@ -18,20 +18,17 @@ use super::ClusterWork;
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl ClusterWork<'_> {
-    /// Starts a member once with `force-new-cluster`. If interrupted, it is repeated: no node joins before it
-    /// completes.
+    /// Starts a member once with `force-new-cluster`. If interrupted, it is repeated: no node joins
+    /// before it completes.
     pub(super) async fn force_new_cluster(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());
         let in_progress = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
         self.mark(key, &in_progress, false).await?;
         let started = self.start_forced(key).await;
-        // Also after a failure: a later start with that option would drop the members that have joined by then.
-        let note = if started.is_ok() {
-            Note::Started
-        } else {
-            Note::Nothing
-        };
+        // Also after a failure: a later start with that option would drop the members that have
+        // joined by then.
+        let note = if started.is_ok() { Note::Started } else { Note::Nothing };
         let written = self.write(key, InitialState::Existing, note).await;
         started.and(written)?;
         self.mark(key, &in_progress, true).await?;
@@ -40,11 +37,8 @@ impl ClusterWork<'_> {
 
     async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
         let configuration = self.desired.configuration_path(key);
-        let mut items = cluster::written(
-            &self.current_configuration(key),
-            key,
-            InitialState::Existing,
-        );
+        let mut items =
+            cluster::written(&self.current_configuration(key), key, InitialState::Existing);
         for item in &mut items {
             if let Item::File(file) = item
                 && file.path == configuration
@@ -54,7 +48,8 @@ impl ClusterWork<'_> {
         }
         self.ensure(key, items.clone()).await?;
         self.restart_until_healthy(key).await?;
-        // The file is rewritten next, which would hide an edit that the member has loaded in the meantime.
+        // The file is rewritten next, which would hide an edit that the member has loaded in the
+        // meantime.
         if self.ensure(key, items).await? != Ensure::NotNeeded {
             self.restart_until_healthy(key).await?;
         }

@@ -38,9 +38,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine = held(&self.last)
-            .host(key)
-            .map(|host| host.architecture.clone());
+        let machine = held(&self.last).host(key).map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
@@ -62,23 +60,22 @@ impl ClusterWork<'_> {
         cluster::as_it_runs(&self.state(), key)
     }
 
-    /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted, the next apply
-    /// finds a stopped member and reinstalls all of it.
+    /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted,
+    /// the next apply finds a stopped member and reinstalls all of it.
     pub(super) async fn change_user(&self, key: &NodeKey) -> Result<(), HostError> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         self.control_member(key, Verb::Stop).await?;
         let located = held(&self.last).located(self.desired, key);
-        self.ensure(key, cluster::ownership_transfer(&located, key))
-            .await?;
+        self.ensure(key, cluster::ownership_transfer(&located, key)).await?;
         Ok(())
     }
 
     /// The manifest names the new directories only after the former data was moved aside.
     pub(super) async fn change_disks(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         match self.set_aside(key).await {
-            // A full or read-only disk may be the reason for the move. What remains there no longer belongs to a
-            // member.
+            // A full or read-only disk may be the reason for the move. What remains there no longer
+            // belongs to a member.
             Err(error)
                 if error.failed_with(Kind::DiskFull)
                     || error.failed_with(Kind::PermissionDenied) =>
@@ -89,8 +86,7 @@ impl ClusterWork<'_> {
         }
         let mut items = vec![cluster::user(self.desired)];
         items.extend(cluster::ownership_transfer(self.desired, key));
-        self.write_with_note(key, Note::Relocated, self.request(items))
-            .await
+        self.write_with_note(key, Note::Relocated, self.request(items)).await
     }
 
     /// Writes files for this phase of the cluster.
@@ -116,9 +112,8 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let desired = cluster::units(self.desired, key)
-            .into_iter()
-            .map(|(unit, target)| match target {
+        let desired =
+            cluster::units(self.desired, key).into_iter().map(|(unit, target)| match target {
                 "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
                 _ => (unit, &[Verb::Enable][..]),
             });

@@ -19,18 +19,13 @@ impl ClusterWork<'_> {
         version: &str,
     ) -> Result<Ensure, HostError> {
         let request = MaintainRequest {
-            etcd: Some(EtcdQuery {
-                timeout_ms: LIMIT_MS,
-                ..observe::member(self.desired, key)
-            }),
+            etcd: Some(EtcdQuery { timeout_ms: LIMIT_MS, ..observe::member(self.desired, key) }),
             work: work.into(),
             version: version.to_owned(),
         };
         let response = self
             .hosts
-            .call(key, "Maintain", |mut client| async move {
-                client.maintain(request).await
-            })
+            .call(key, "Maintain", |mut client| async move { client.maintain(request).await })
             .await?;
         Ok(ensured(response.outcome()))
     }
@@ -38,23 +33,18 @@ impl ClusterWork<'_> {
     /// Compacts the history to the current revision, and waits until the member has removed it.
     pub(super) async fn compact(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let request = CompactRequest {
-            etcd: Some(EtcdQuery {
-                timeout_ms: LIMIT_MS,
-                ..observe::member(self.desired, key)
-            }),
+            etcd: Some(EtcdQuery { timeout_ms: LIMIT_MS, ..observe::member(self.desired, key) }),
         };
         let response = self
             .hosts
-            .call(key, "Compact", |mut client| async move {
-                client.compact(request).await
-            })
+            .call(key, "Compact", |mut client| async move { client.compact(request).await })
             .await?;
         *held(&self.has_compacted) = true;
         Ok(ensured(response.outcome()))
     }
 
-    /// Switches all members to the storage format of the minor version `line`. For a downgrade, waits until they have
-    /// switched.
+    /// Switches all members to the storage format of the minor version `line`. For a downgrade,
+    /// waits until they have switched.
     pub(super) async fn change_format(
         &self,
         key: &NodeKey,

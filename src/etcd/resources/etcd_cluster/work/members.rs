@@ -29,23 +29,25 @@ use crate::{
     },
 };
 
-/// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
-/// takes a minute.
+/// How long members may take to become voters with a quorum. Elections take seconds, and replaying
+/// a large database takes a minute.
 const HEALTH_TIMEOUT: Duration = Duration::from_mins(3);
 
-/// After this delay, peer connectivity is checked once. Members are usually healthy in a third of it.
+/// After this delay, peer connectivity is checked once. Members are usually healthy in a third of
+/// it.
 const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
 
 /// How often the peer ports are probed while a promotion keeps failing.
 const PROMOTION_PROBE_INTERVAL: Duration = Duration::from_mins(1);
-/// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
-/// instead.
+/// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow
+/// start is polled instead.
 const START_TIMEOUT_MS: u32 = 20_000;
 
 /// Timeout of one health query while waiting for a member, in milliseconds.
 const QUERY_TIMEOUT_MS: u32 = 400;
 
-/// The timeout once the member is late. A busy host or a slow disk cannot respond within the short one.
+/// The timeout once the member is late. A busy host or a slow disk cannot respond within the short
+/// one.
 const LATE_QUERY_TIMEOUT_MS: u32 = 10_000;
 
 /// A member that systemd has restarted this often will not recover by itself.
@@ -64,12 +66,10 @@ impl ClusterWork<'_> {
     /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         if cluster::downgrade_blocks_start(self.desired, &held(&self.last), key) {
-            self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "")
-                .await?;
+            self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "").await?;
         }
         let items = cluster::to_start(&self.state(), key);
-        self.write_with_note(key, Note::Started, self.request(items))
-            .await?;
+        self.write_with_note(key, Note::Started, self.request(items)).await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
     }
@@ -79,11 +79,7 @@ impl ClusterWork<'_> {
         let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
-                timeout_ms: if is_late {
-                    LATE_QUERY_TIMEOUT_MS
-                } else {
-                    QUERY_TIMEOUT_MS
-                },
+                timeout_ms: if is_late { LATE_QUERY_TIMEOUT_MS } else { QUERY_TIMEOUT_MS },
                 ..observe::member(self.desired, key)
             };
             let request = ObserveRequest {
@@ -104,11 +100,10 @@ impl ClusterWork<'_> {
             }
         }
         for key in down {
-            // Only the restored quorum can report that the member was removed. The next plan rejoins it.
+            // Only the restored quorum can report that the member was removed. The next plan
+            // rejoins it.
             if self.desired.trust != cluster::Trust::Kept
-                && ClusterState::new(self.desired, &observed)
-                    .absent()
-                    .contains(&key)
+                && ClusterState::new(self.desired, &observed).absent().contains(&key)
             {
                 *held(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
@@ -118,13 +113,11 @@ impl ClusterWork<'_> {
                 .await
                 .map_err(|error| self.crashed(key, error))?;
         }
-        let sick: Vec<&NodeKey> = nodes
-            .iter()
-            .filter(|key| !observed.is_healthy(key))
-            .collect();
+        let sick: Vec<&NodeKey> = nodes.iter().filter(|key| !observed.is_healthy(key)).collect();
         let why = self.desired.status(&observed);
         let first = sick.first().map(|key| (*key).clone());
-        // Always keep the observation: the meaning of a failure depends on whether there was a quorum.
+        // Always keep the observation: the meaning of a failure depends on whether there was a
+        // quorum.
         *held(&self.last) = observed;
         let Some(first) = first else {
             *held(&self.waiting) = None;
@@ -158,13 +151,10 @@ impl ClusterWork<'_> {
         }
     }
 
-    /// The error for a started member that is not healthy yet. It is retried until a timeout, unless the member cannot
-    /// reach its peers.
+    /// The error for a started member that is not healthy yet. It is retried until a timeout,
+    /// unless the member cannot reach its peers.
     async fn not_healthy_error(&self, key: &NodeKey, lacks: String) -> HostError {
-        let Waiting {
-            since,
-            is_diagnosed,
-        } = *held(&self.waiting).get_or_insert_with(Waiting::new);
+        let Waiting { since, is_diagnosed } = *held(&self.waiting).get_or_insert_with(Waiting::new);
         let is_over = since.elapsed() >= HEALTH_TIMEOUT;
         if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
             return HostError::NotYet(lacks);
@@ -181,7 +171,8 @@ impl ClusterWork<'_> {
             return HostError::refused(
                 format!("{}; {lacks}", fact.setup_error),
                 format!(
-                    "correct the setting that `systemctl cat {unit}` shows on {host}, and apply again."
+                    "correct the setting that `systemctl cat {unit}` shows on {host}, and apply \
+                     again."
                 ),
             );
         }
@@ -211,42 +202,40 @@ impl ClusterWork<'_> {
         };
         let mut hint = requests::journal(&unit, &self.hosts.target(key).host);
         if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
-            hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
-             and apply first.");
+            hint.push_str(
+                " An apply does not repair a member that is being removed. If the quorum needs \
+                 it, revert nodes and apply first.",
+            );
         }
         for key in cluster::halfway_moved(&self.state()) {
             hint = format!(
-                "{hint} The member of {} still runs at its previous address, and an apply restarts no member \
-                 without quorum. First bring back any other member that is down. If there is still no quorum, run \
-                 `systemctl stop {}` on its host and apply again, which starts it at the new address.",
+                "{hint} The member of {} still runs at its previous address, and an apply \
+                 restarts no member without quorum. First bring back any other member that is \
+                 down. If there is still no quorum, run `systemctl stop {}` on its host and apply \
+                 again, which starts it at the new address.",
                 self.desired.label(key),
                 names::unit(&self.desired.name, key)
             );
         }
         if !held(&self.notes).is_bootstrapped() {
-            // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
+            // etcd creates its WAL before it has parsed all options, and writes the member list to
+            // it later.
             let command = self.discard_command(key);
             hint = format!(
-                "{hint} If an earlier start of this new cluster failed, its data has no member list. On each \
-                 host, stop the unit and move the data aside (on this host: `{command}`), then apply again."
+                "{hint} If an earlier start of this new cluster failed, its data has no member \
+                 list. On each host, stop the unit and move the data aside (on this host: \
+                 `{command}`), then apply again."
             );
         }
         HostError::refused(
-            format!(
-                "{lacks} {} s after the start{log_excerpt}",
-                HEALTH_TIMEOUT.as_secs()
-            ),
+            format!("{lacks} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
             hint,
         )
     }
 
     async fn diagnose(&self) -> Observed {
         let request = |key: &_| observe::diagnose_start(self.desired, key);
-        Observed::of(
-            observe_hosts(self.hosts, &self.owner(), OBSERVE_TIMEOUT, request)
-                .await
-                .0,
-        )
+        Observed::of(observe_hosts(self.hosts, &self.owner(), OBSERVE_TIMEOUT, request).await.0)
     }
 
     /// The error for `symptom`, if peer connections to or from these nodes are blocked.
@@ -262,11 +251,7 @@ impl ClusterWork<'_> {
     }
 
     fn discard_command(&self, key: &NodeKey) -> String {
-        cluster::discard_command(
-            &self.desired.name,
-            key,
-            &self.current_configuration(key).disks,
-        )
+        cluster::discard_command(&self.desired.name, key, &self.current_configuration(key).disks)
     }
 
     /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
@@ -292,14 +277,15 @@ impl ClusterWork<'_> {
             self.change_user(key).await?;
         }
         self.start_and_check(key, Verb::Restart).await?;
-        self.write_with_note(key, Note::Started, self.request(Vec::new()))
-            .await?;
+        self.write_with_note(key, Note::Started, self.request(Vec::new())).await?;
         Ok(Ensure::Updated)
     }
 
-    /// Stops all given members before starting any, because their old certificates keep them from reaching each other.
+    /// Stops all given members before starting any, because their old certificates keep them from
+    /// reaching each other.
     ///
-    /// If a host fails, the other members still start. A retry leaves them running, because they may have quorum by then.
+    /// If a host fails, the other members still start. A retry leaves them running, because they
+    /// may have quorum by then.
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let is_stopped = |key: &NodeKey| held(&self.stopped_together).contains(key);
         let stops = nodes.iter().map(|key| async move {
@@ -338,9 +324,7 @@ impl ClusterWork<'_> {
         };
         let response = self
             .hosts
-            .call(from, "MoveLeader", |mut client| async move {
-                client.move_leader(request).await
-            })
+            .call(from, "MoveLeader", |mut client| async move { client.move_leader(request).await })
             .await?;
         Ok(ensured(response.outcome()))
     }
@@ -354,13 +338,7 @@ impl ClusterWork<'_> {
         let mut moved_to = Vec::new();
         let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
-        for path in self
-            .current_configuration(key)
-            .paths(key)
-            .directories()
-            .into_iter()
-            .rev()
-        {
+        for path in self.current_configuration(key).paths(key).directories().into_iter().rev() {
             let request = SetDataAsideRequest {
                 owner: self.owner(),
                 path,
@@ -384,11 +362,11 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         member_id: u64,
     ) -> Result<Ensure, HostError> {
-        self.remove_through(self.membership_route(key)?, member_id)
-            .await
+        self.remove_through(self.membership_route(key)?, member_id).await
     }
 
-    /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an election.
+    /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an
+    /// election.
     pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
         let via = self.healthy_peer(key)?;
         let (successor, leader) = {
@@ -396,7 +374,8 @@ impl ClusterWork<'_> {
             let observed = last.member(&via);
             observed.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
         };
-        // A node that has moved twice has two departing members, and only the leader accepts the request.
+        // A node that has moved twice has two departing members, and only the leader accepts the
+        // request.
         let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
         let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
         for former in leaders {
@@ -419,12 +398,12 @@ impl ClusterWork<'_> {
             member_id,
             peer_urls: vec![peer_url.to_owned()],
         };
-        let response = self
-            .hosts
-            .call(&via, "UpdateMember", |mut client| async move {
-                client.update_member(request).await
-            })
-            .await?;
+        let response =
+            self.hosts
+                .call(&via, "UpdateMember", |mut client| async move {
+                    client.update_member(request).await
+                })
+                .await?;
         Ok(ensured(response.outcome()))
     }
 
@@ -450,16 +429,18 @@ impl ClusterWork<'_> {
             peer_urls: vec![self.desired.peer_url(&self.desired.nodes[key])],
         };
         self.hosts
-            .call(&via, "AddLearner", |mut client| async move {
-                client.add_learner(request).await
-            })
+            .call(&via, "AddLearner", |mut client| async move { client.add_learner(request).await })
             .await
             .map_err(|error| {
-                if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent {
+                if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent
+                {
                     return error;
                 }
-                HostError::refused(format!("{}; {}", error.line(), self.desired.status(&held(&self.last))), "etcd adds a member only if the running members form a quorum of the enlarged cluster. \
-                     Recover or replace the other members first.")
+                HostError::refused(
+                    format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
+                    "etcd adds a member only if the running members form a quorum of the enlarged \
+                     cluster. Recover or replace the other members first.",
+                )
             })?;
         Ok(Ensure::Added)
     }
@@ -471,18 +452,11 @@ impl ClusterWork<'_> {
             let lacks = format!("{} has no data yet", self.desired.label(key));
             return Err(self.not_healthy_error(key, lacks).await);
         }
-        self.ensure(key, cluster::before_promotion(self.desired, key))
-            .await?;
-        let request = MemberRequest {
-            etcd: Some(query),
-            member_id,
-            peer_urls: Vec::new(),
-        };
-        let call = self
-            .hosts
-            .call(&via, "PromoteLearner", |mut client| async move {
-                client.promote_learner(request).await
-            });
+        self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
+        let request = MemberRequest { etcd: Some(query), member_id, peer_urls: Vec::new() };
+        let call = self.hosts.call(&via, "PromoteLearner", |mut client| async move {
+            client.promote_learner(request).await
+        });
         let Err(error) = call.await else {
             *held(&self.waiting) = None;
             return Ok(Ensure::Updated);
@@ -496,18 +470,13 @@ impl ClusterWork<'_> {
             *held(&self.waiting) = None;
             // A follower forwards the request to the leader's peer port.
             let involved = [key, &via];
-            if let Some(blocked) = self
-                .blocked_port(&involved[..if is_behind { 1 } else { 2 }], &error.line())
-                .await
+            if let Some(blocked) =
+                self.blocked_port(&involved[..if is_behind { 1 } else { 2 }], &error.line()).await
             {
                 return Err(blocked);
             }
         }
-        Err(if is_behind {
-            HostError::NotYet(error.line())
-        } else {
-            error
-        })
+        Err(if is_behind { HostError::NotYet(error.line()) } else { error })
     }
 
     /// Whether a joining member has its own data yet, and whether it is running.

@@ -17,7 +17,8 @@ use crate::{
 pub(super) type Route = (NodeKey, EtcdQuery);
 
 impl ClusterWork<'_> {
-    /// The route for a membership change that concerns the node `key`: to the leader, or else any healthy member.
+    /// The route for a membership change that concerns the node `key`: to the leader, or else any
+    /// healthy member.
     pub(super) fn membership_route(&self, key: &NodeKey) -> Result<Route, HostError> {
         let last = held(&self.last);
         let own = cluster::healthy_peer(self.desired, &last, key);
@@ -36,7 +37,8 @@ impl ClusterWork<'_> {
         (old.via, query)
     }
 
-    /// Removes an old member through a new one, which first takes over the leadership if that member has it.
+    /// Removes an old member through a new one, which first takes over the leadership if that
+    /// member has it.
     pub(super) async fn remove_old_member(&self, member_id: u64) -> Result<Ensure, HostError> {
         let (successor, leader) = {
             let last = held(&self.last);
@@ -47,13 +49,13 @@ impl ClusterWork<'_> {
         };
         let (key, successor_id) = successor.ok_or_else(|| no_healthy_member("new"))?;
         if let Some(leader) = leader {
-            self.hand_over(self.route_to_old(leader), successor_id)
-                .await;
+            self.hand_over(self.route_to_old(leader), successor_id).await;
         }
         self.remove_through(self.route_to_own(key), member_id).await
     }
 
-    /// Removes a node's member through an old one, which first takes over the leadership if that member has it.
+    /// Removes a node's member through an old one, which first takes over the leadership if that
+    /// member has it.
     pub(super) async fn withdraw(
         &self,
         key: &NodeKey,
@@ -73,11 +75,9 @@ impl ClusterWork<'_> {
     /// Transfers leadership, to avoid waiting for an election. A removal is safe without it.
     pub(super) async fn hand_over(&self, (via, query): Route, member_id: u64) {
         let request = member_request(query, member_id);
-        let moved = self
-            .hosts
-            .call(&via, "MoveLeader", |mut client| async move {
-                client.move_leader(request).await
-            });
+        let moved = self.hosts.call(&via, "MoveLeader", |mut client| async move {
+            client.move_leader(request).await
+        });
         if let Err(error) = moved.await {
             tracing::warn!(%error, "the departing member did not transfer leadership");
         }
@@ -89,22 +89,18 @@ impl ClusterWork<'_> {
         member_id: u64,
     ) -> Result<Ensure, HostError> {
         let request = member_request(query, member_id);
-        let response = self
-            .hosts
-            .call(&via, "RemoveMember", |mut client| async move {
-                client.remove_member(request).await
-            })
-            .await?;
+        let response =
+            self.hosts
+                .call(&via, "RemoveMember", |mut client| async move {
+                    client.remove_member(request).await
+                })
+                .await?;
         Ok(ensured(response.outcome()))
     }
 }
 
 fn member_request(query: EtcdQuery, member_id: u64) -> MemberRequest {
-    MemberRequest {
-        etcd: Some(query),
-        member_id,
-        peer_urls: Vec::new(),
-    }
+    MemberRequest { etcd: Some(query), member_id, peer_urls: Vec::new() }
 }
 
 fn no_healthy_member(side: &str) -> HostError {

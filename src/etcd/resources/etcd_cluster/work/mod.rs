@@ -60,7 +60,8 @@ use crate::{
 /// Timeout for observing a host.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long members may be without a leader after a step of the change itself. Elections take seconds.
+/// How long members may be without a leader after a step of the change itself. Elections take
+/// seconds.
 const ELECTION: Duration = Duration::from_secs(30);
 
 /// The wait for members to become healthy.
@@ -73,10 +74,7 @@ struct Waiting {
 
 impl Waiting {
     fn new() -> Self {
-        Self {
-            since: Instant::now(),
-            is_diagnosed: false,
-        }
+        Self { since: Instant::now(), is_diagnosed: false }
     }
 }
 
@@ -198,7 +196,8 @@ impl<'a> ClusterWork<'a> {
         Ok(observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await)
     }
 
-    /// The error for a host that became unreachable during this run, while it is still being waited for.
+    /// The error for a host that became unreachable during this run, while it is still being waited
+    /// for.
     fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
         let last = held(&self.last);
         troubles.into_iter().find(|error| {
@@ -208,7 +207,8 @@ impl<'a> ClusterWork<'a> {
         })
     }
 
-    /// Detects what a restart causes for a moment: an election, or a port that opens between the probes of two hosts.
+    /// Detects what a restart causes for a moment: an election, or a port that opens between the
+    /// probes of two hosts.
     fn transient_fault(&self, observed: &Observed, blocked: &[Blocker]) -> Option<HostError> {
         let is_recent = (*held(&self.changed))?.elapsed() < ELECTION;
         let why = match blocked {
@@ -239,9 +239,7 @@ impl Work for ClusterWork<'_> {
         let is_ca_unreachable = *held(&self.signs_last);
         let remaining = remaining_after(self.desired, &self.steps.completed());
         let plan = if *held(&self.has_compacted) {
-            self.run
-                .after_compaction()
-                .next(&remaining, &observed, is_ca_unreachable)?
+            self.run.after_compaction().next(&remaining, &observed, is_ca_unreachable)?
         } else {
             self.run.next(&remaining, &observed, is_ca_unreachable)?
         };
@@ -277,8 +275,7 @@ impl Work for ClusterWork<'_> {
     }
 
     fn lane(&self, step: &Step) -> String {
-        step.node()
-            .map_or_else(|| "all".to_owned(), ToString::to_string)
+        step.node().map_or_else(|| "all".to_owned(), ToString::to_string)
     }
 
     fn may_overlap(&self, running: &Step, next: &Step) -> bool {
@@ -291,10 +288,7 @@ impl Work for ClusterWork<'_> {
 
     fn log_hint(&self, step: &Step) -> Option<String> {
         let key = step.member()?;
-        Some(requests::journal(
-            &names::unit(&self.desired.name, key),
-            &self.hosts.target(key).host,
-        ))
+        Some(requests::journal(&names::unit(&self.desired.name, key), &self.hosts.target(key).host))
     }
 }
 
@@ -305,10 +299,7 @@ impl ClusterWork<'_> {
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
             Step::InstallBinaries { node, .. } => self.install(node).await,
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
-            Step::WriteFiles {
-                node,
-                requires_restart,
-            } => {
+            Step::WriteFiles { node, requires_restart } => {
                 let phase = held(&self.notes).phase();
                 if *requires_restart {
                     self.write(node, phase, Note::NeedsRestart).await
@@ -318,11 +309,9 @@ impl ClusterWork<'_> {
             }
             Step::EnableUnits { node } => self.enable(node).await,
             Step::KeepSnapshot { node, .. } => self.keep_snapshot(node).await,
-            Step::ChangeFormat {
-                node,
-                line,
-                is_older,
-            } => self.change_format(node, line, *is_older).await,
+            Step::ChangeFormat { node, line, is_older } => {
+                self.change_format(node, line, *is_older).await
+            }
             Step::Defragment { node, .. } => self.maintain(node, Care::Defragment, "").await,
             Step::Compact { node } => self.compact(node).await,
             Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
@@ -339,15 +328,12 @@ impl ClusterWork<'_> {
             }
             Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
             Step::FinishBootstrap { node } => {
-                self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped)
-                    .await
+                self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped).await
             }
             Step::MoveLeader { node, to } => self.move_leader(node, to).await,
-            Step::UpdateMember {
-                node,
-                member_id,
-                peer_url,
-            } => self.update_member(node, *member_id, peer_url).await,
+            Step::UpdateMember { node, member_id, peer_url } => {
+                self.update_member(node, *member_id, peer_url).await
+            }
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
             Step::Reconnect { nodes } => self.reconnect(nodes).await,
             Step::RestartTogether { nodes } => self.restart_all(nodes).await,
@@ -357,18 +343,14 @@ impl ClusterWork<'_> {
             }
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
-            Step::RemoveMember {
-                node,
-                member_id,
-                why: Removal::Withdrawn,
-            } => self.withdraw(node, *member_id).await,
+            Step::RemoveMember { node, member_id, why: Removal::Withdrawn } => {
+                self.withdraw(node, *member_id).await
+            }
             Step::RemoveOldMember { member_id, .. } => self.remove_old_member(*member_id).await,
-            Step::RemoveMember {
-                node, member_id, ..
-            } => self.remove_member(node, *member_id).await,
-            Step::RetireMember {
-                node, member_id, ..
-            } => self.retire(node, *member_id).await,
+            Step::RemoveMember { node, member_id, .. } => {
+                self.remove_member(node, *member_id).await
+            }
+            Step::RetireMember { node, member_id, .. } => self.retire(node, *member_id).await,
             Step::AddLearner { node } => self.add_learner(node).await,
             Step::PromoteLearner { node, member_id } => self.promote(node, *member_id).await,
             Step::ClaimCreation { node } => {

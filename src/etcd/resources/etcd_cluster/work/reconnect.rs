@@ -12,8 +12,8 @@ use super::{ClusterWork, held};
 use crate::remote::requests::control;
 
 impl ClusterWork<'_> {
-    /// A member stops before it gets the proxy, so one that has the proxy and runs is done. A retry leaves such members
-    /// running, because they may have quorum by then.
+    /// A member stops before it gets the proxy, so one that has the proxy and runs is done. A retry
+    /// leaves such members running, because they may have quorum by then.
     pub(super) async fn reconnect(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let starts = nodes.iter().map(|key| async move {
             let (owner, unit) = (self.owner(), names::unit(&self.desired.name, key));
@@ -22,14 +22,10 @@ impl ClusterWork<'_> {
                 held(&self.stopped_together).insert(key.clone());
             }
             let items = written_with_proxy(&self.state(), key);
-            self.write_with_note(key, Note::NeedsRestart, self.request(items))
-                .await?;
+            self.write_with_note(key, Note::NeedsRestart, self.request(items)).await?;
             control(self.hosts, key, &owner, &unit, Verb::Start, false).await
         });
-        join_all(starts)
-            .await
-            .into_iter()
-            .try_for_each(|result| result.map(drop))?;
+        join_all(starts).await.into_iter().try_for_each(|result| result.map(drop))?;
         held(&self.stopped_together).clear();
         Ok(Ensure::Updated)
     }

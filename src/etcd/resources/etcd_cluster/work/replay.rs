@@ -28,21 +28,18 @@ impl ClusterWork<'_> {
             return Ok(());
         }
         let links = &self.delta_links(&backup.replay.deltas).await?;
-        let replays = nodes
-            .iter()
-            .zip(downloaded)
-            .map(|(key, reaches_bucket)| async move {
-                if *reaches_bucket && !links.is_empty() {
-                    if let Some(replayed) =
-                        unless_download_failed(self.replay_on(key, backup, links).await)?
-                    {
-                        return Ok(replayed);
-                    }
-                    // The failed replay has discarded the snapshot.
-                    Box::pin(self.stage(key, backup, rules)).await?;
+        let replays = nodes.iter().zip(downloaded).map(|(key, reaches_bucket)| async move {
+            if *reaches_bucket && !links.is_empty() {
+                if let Some(replayed) =
+                    unless_download_failed(self.replay_on(key, backup, links).await)?
+                {
+                    return Ok(replayed);
                 }
-                self.replay_on(key, backup, &[]).await
-            });
+                // The failed replay has discarded the snapshot.
+                Box::pin(self.stage(key, backup, rules)).await?;
+            }
+            self.replay_on(key, backup, &[]).await
+        });
         let results = try_join_all(replays).await?;
         let size = results.first().map_or(0, |result| result.size);
         let error: HostError = if results.windows(2).any(|pair| pair[0] != pair[1]) {
@@ -86,11 +83,7 @@ impl ClusterWork<'_> {
             downloads: downloads.to_vec(),
         };
         let node = self.hosts.node(key).await?;
-        let streamed = if downloads.is_empty() {
-            &backup.replay.deltas[..]
-        } else {
-            &[]
-        };
+        let streamed = if downloads.is_empty() { &backup.replay.deltas[..] } else { &[] };
         let (reader, writer) = duplex(BUFFER_BYTES);
         let progress = Progress::revisions(format!("replaying the deltas on node {key}"));
         let replaying = Box::pin(node.replay_deltas(header, reader));
@@ -99,10 +92,7 @@ impl ClusterWork<'_> {
             Box::pin(feed(streamed, writer))
         );
         fed?;
-        replayed.map_err(|source| HostError::Call {
-            key: key.clone(),
-            source: Box::new(source),
-        })
+        replayed.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
     }
 }
 
@@ -116,7 +106,8 @@ async fn feed(deltas: &[Backup], mut writer: DuplexStream) -> Result<(), HostErr
         if let Ok(Err(why)) = feeding.await {
             return Err(HostError::refused(
                 format!("delta {} cannot be read: {why}", delta.name),
-                "No member's data was replaced. Apply again, or choose an earlier time or revision.",
+                "No member's data was replaced. Apply again, or choose an earlier time or \
+                 revision.",
             ));
         }
     }

@@ -47,17 +47,12 @@ impl ClusterWork<'_> {
         let downloaded =
             try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
         Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
-        let prepared: Vec<&NodeKey> = nodes
-            .iter()
-            .filter(|key| stops && self.can_prepare(key))
-            .collect();
+        let prepared: Vec<&NodeKey> =
+            nodes.iter().filter(|key| stops && self.can_prepare(key)).collect();
         let prepare = |key| {
             self.restore_data(
                 key,
-                RestoreDataRequest {
-                    prepares: true,
-                    ..self.data_request(key, &in_progress)
-                },
+                RestoreDataRequest { prepares: true, ..self.data_request(key, &in_progress) },
             )
         };
         tracing::info!("verified {} on every host", backup.name);
@@ -83,7 +78,8 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// Whether the member's directories exist, and the user of the restored member can write to them.
+    /// Whether the member's directories exist, and the user of the restored member can write to
+    /// them.
     fn can_prepare(&self, key: &NodeKey) -> bool {
         let has_data = held(&self.last).has_data(self.desired, key);
         has_data && !self.gets_another_user(key)
@@ -115,11 +111,9 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         request: RestoreDataRequest,
     ) -> Result<(), HostError> {
-        let restored = self
-            .hosts
-            .call(key, "RestoreData", |mut client| async move {
-                client.restore_data(request).await
-            });
+        let restored = self.hosts.call(key, "RestoreData", |mut client| async move {
+            client.restore_data(request).await
+        });
         restored.await.map(|_| ())
     }
 
@@ -147,12 +141,8 @@ impl ClusterWork<'_> {
         in_progress: &Restored,
         is_done: bool,
     ) -> Result<(), HostError> {
-        let restored = Restored {
-            is_done,
-            ..in_progress.clone()
-        };
-        self.write_with_note(key, Note::Restored(restored), self.request(Vec::new()))
-            .await?;
+        let restored = Restored { is_done, ..in_progress.clone() };
+        self.write_with_note(key, Note::Restored(restored), self.request(Vec::new())).await?;
         Ok(())
     }
 
@@ -188,8 +178,7 @@ impl ClusterWork<'_> {
         let Some(refusal) = refusal else {
             return Ok(is_downloaded);
         };
-        self.ensure(key, vec![Item::Absent(restoration.snapshot)])
-            .await?;
+        self.ensure(key, vec![Item::Absent(restoration.snapshot)]).await?;
         Err(refusal.into())
     }
 
@@ -207,20 +196,19 @@ impl ClusterWork<'_> {
         let snapshot = progress.reader(snapshot, Some(backup.size()));
         let staged = node.stage_snapshot(header, snapshot).await;
         if let Ok(Err(why)) = feeding.await {
-            let hint = "Nothing was changed. Choose another backup, or set restore.identity to the key of this one.";
+            let hint = "Nothing was changed. Choose another backup, or set restore.identity to \
+                        the key of this one.";
             return Err(refused(
                 format!("backup {} cannot be read: {why}", backup.name),
                 hint.to_owned(),
             ));
         }
-        staged.map_err(|source| HostError::Call {
-            key: key.clone(),
-            source: Box::new(source),
-        })
+        staged.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
     }
 
-    /// Moves a member's data aside and replaces it with the backup. A creation records the restore first, because the
-    /// record must exist from the first quorum on. After an interruption, the missing data is detected.
+    /// Moves a member's data aside and replaces it with the backup. A creation records the restore
+    /// first, because the record must exist from the first quorum on. After an interruption, the
+    /// missing data is detected.
     async fn replace_data(
         &self,
         key: &NodeKey,
@@ -232,15 +220,13 @@ impl ClusterWork<'_> {
         let mut request = self.data_request(key, in_progress);
         if replaces {
             // The member may have been a learner, and is a voter from now on.
-            self.ensure(key, cluster::before_promotion(self.desired, key))
-                .await?;
+            self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
             let moved_to = self.move_aside(key).await?;
             if is_prepared {
                 request.prepared_in = moved_to;
             }
             // A member left with `force-new-cluster` after a failed start would drop the others.
-            self.write(key, InitialState::Existing, Note::Nothing)
-                .await?;
+            self.write(key, InitialState::Existing, Note::Nothing).await?;
             if self.gets_another_user(key) {
                 self.change_user(key).await?;
             }

@@ -61,8 +61,8 @@ pub(crate) async fn run(
     apply.finish(result)
 }
 
-/// Records a changed configuration on the hosts that no step has written it to. The cluster does not depend on that
-/// record, so a failure is only logged.
+/// Records a changed configuration on the hosts that no step has written it to. The cluster does
+/// not depend on that record, so a failure is only logged.
 async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
     let Some(before) = &job.view.before else {
         return;
@@ -87,10 +87,7 @@ async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
 
 /// Walks the phases for the job's configuration as it is, without stages or rollbacks.
 pub(crate) async fn converge_once(job: &Job<'_, EtcdCluster>, limits: Limits) -> Result<(), Error> {
-    let guards = Run {
-        machines: job.view.observed.clone(),
-        announced: job.announced.clone(),
-    };
+    let guards = Run { machines: job.view.observed.clone(), announced: job.announced.clone() };
     let work = ClusterWork::new(job, job.desired, guards, &job.view.observed);
     on_hosts::run(&work, limits).await
 }
@@ -141,20 +138,15 @@ impl<'a, 'b> Apply<'a, 'b> {
         let result = match task {
             Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
             Task::Observe(desired) => {
-                self.observed = Observed::of(
-                    observe::all(hosts, &desired, OBSERVE_TIMEOUT, false)
-                        .await
-                        .0,
-                );
+                self.observed =
+                    Observed::of(observe::all(hosts, &desired, OBSERVE_TIMEOUT, false).await.0);
                 Ok(())
             }
             Task::Run(desired, steps) => {
                 job.locked.keep().await.map_err(Error::Observe)?;
                 let work = ClusterWork::new(job, &desired, guards, &self.observed);
                 for step in &steps {
-                    Box::pin(work.run_step(step))
-                        .await
-                        .map_err(Error::Observe)?;
+                    Box::pin(work.run_step(step)).await.map_err(Error::Observe)?;
                 }
                 Ok(())
             }
@@ -163,9 +155,7 @@ impl<'a, 'b> Apply<'a, 'b> {
                 signing::verify_served(hosts, &desired, &self.observed).await
             }
             Task::CleanUp(items) => {
-                let calls = items
-                    .iter()
-                    .map(|(key, items)| roots::ensure(job, key, items.clone()));
+                let calls = items.iter().map(|(key, items)| roots::ensure(job, key, items.clone()));
                 try_join_all(calls).await.map(|_| ())
             }
         };
@@ -184,10 +174,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.exists();
         self.has_compacted = *held(&work.has_compacted);
-        let archives = self
-            .archives
-            .entry(target.desired.version.clone())
-            .or_default();
+        let archives = self.archives.entry(target.desired.version.clone()).or_default();
         archives.append(&mut held(&work.archives));
         self.observed = work.last.into_inner().unwrap_or_default();
         self.converged.clone_from(&self.observed);
@@ -211,11 +198,7 @@ impl<'a, 'b> Apply<'a, 'b> {
     }
 
     fn finish(mut self, result: Result<(), Error>) -> RunResult {
-        let archives = self
-            .archives
-            .remove(&self.job.desired.version)
-            .into_iter()
-            .flatten();
+        let archives = self.archives.remove(&self.job.desired.version).into_iter().flatten();
 
         RunResult {
             result,

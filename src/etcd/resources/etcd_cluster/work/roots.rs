@@ -19,8 +19,8 @@ fn reachable_nodes<'a>(
     keys.filter(|key| observed.host(key).is_some())
 }
 
-/// Writes the roots of both CAs to all reachable hosts. The old root is read from the members' hosts, because its CA
-/// may be lost.
+/// Writes the roots of both CAs to all reachable hosts. The old root is read from the members'
+/// hosts, because its CA may be lost.
 pub(super) async fn install_both(
     job: &Job<'_, EtcdCluster>,
     observed: &Observed,
@@ -36,10 +36,7 @@ pub(super) async fn install_both(
     }
     let former = former.ok_or_else(|| {
         HostError::refused(
-            format!(
-                "no host has the root certificate of {}",
-                overlap.former.name
-            ),
+            format!("no host has the root certificate of {}", overlap.former.name),
             format!(
                 "copy {} to one of the hosts from any client of the cluster.",
                 overlap.former.root_path()
@@ -63,7 +60,5 @@ pub(super) async fn ensure(
         items: requests::items(items),
         ..host::proto::EnsureRequest::default()
     };
-    requests::ensure(&job.target.hosts, key, request)
-        .await
-        .map(|_| ())
+    requests::ensure(&job.target.hosts, key, request).await.map(|_| ())
 }

@@ -13,39 +13,34 @@ use super::{ClusterWork, held};
 use crate::restore::Backup;
 
 impl ClusterWork<'_> {
-    /// Returns them as JSON, or an empty string. They are also written to the hosts, because a resumed restore must use the same
-    /// ones, and the data that they came from has been moved aside by then.
+    /// Returns them as JSON, or an empty string. They are also written to the hosts, because a
+    /// resumed restore must use the same ones, and the data that they came from has been moved
+    /// aside by then.
     pub(super) async fn keep_rules(
         &self,
         nodes: &[NodeKey],
         backup: &Backup,
     ) -> Result<String, HostError> {
         let is_resumed = backup_in_progress(self.desired, &held(&self.last)).is_some();
-        let reads = nodes
-            .iter()
-            .filter(|_| is_resumed || self.desired.keeps_rules())
-            .map(|key| {
-                let request = ReadRulesRequest {
-                    data_path: if is_resumed {
-                        String::new()
-                    } else {
-                        self.current_configuration(key).paths(key).data
-                    },
-                    saved_path: names::restored_rules(&self.desired.name, key),
-                };
-                self.hosts.call(key, "ReadRules", |mut client| async move {
-                    client.read_rules(request).await
-                })
-            });
+        let reads = nodes.iter().filter(|_| is_resumed || self.desired.keeps_rules()).map(|key| {
+            let request = ReadRulesRequest {
+                data_path: if is_resumed {
+                    String::new()
+                } else {
+                    self.current_configuration(key).paths(key).data
+                },
+                saved_path: names::restored_rules(&self.desired.name, key),
+            };
+            self.hosts.call(key, "ReadRules", |mut client| async move {
+                client.read_rules(request).await
+            })
+        });
         let found = try_join_all(reads.collect::<Vec<_>>())
             .await?
             .into_iter()
             .flat_map(|response| response.rules);
-        let saved = backup
-            .saved
-            .rules
-            .as_ref()
-            .filter(|_| !is_resumed && self.desired.keeps_rules());
+        let saved =
+            backup.saved.rules.as_ref().filter(|_| !is_resumed && self.desired.keeps_rules());
         let rules = found
             .filter_map(|text| Rules::parse(&text))
             .max_by_key(|rules| rules.revision)

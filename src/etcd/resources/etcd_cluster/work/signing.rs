@@ -1,4 +1,5 @@
-//! Certificate issuance. The CA may be down for a long time, so only steps that need a signature wait for it.
+//! Certificate issuance. The CA may be down for a long time, so only steps that need a signature
+//! wait for it.
 
 use futures::future::try_join_all;
 use host::proto::ObserveRequest;
@@ -18,7 +19,8 @@ use crate::{
     remote::{hosts::Hosts, requests},
 };
 
-/// Verifies that members serve the certificates in their files. etcd reloads the files at each handshake.
+/// Verifies that members serve the certificates in their files. etcd reloads the files at each
+/// handshake.
 ///
 /// # Errors
 /// A member serves an old certificate, or none.
@@ -27,10 +29,7 @@ pub(super) async fn verify_served(
     desired: &Desired,
     observed: &Observed,
 ) -> Result<(), HostError> {
-    let keys = desired
-        .nodes
-        .keys()
-        .filter(|key| observed.host(key).is_some());
+    let keys = desired.nodes.keys().filter(|key| observed.host(key).is_some());
     let shown = keys.map(|key| async move {
         let request = ObserveRequest {
             shown: cluster::tls_ports(desired, key).to_vec(),
@@ -44,10 +43,7 @@ pub(super) async fn verify_served(
         if let Some(port) = cluster::stale_port(&state, key, &shown) {
             let unit = names::unit(&desired.name, key);
             return Err(HostError::refused(
-                format!(
-                    "{} does not serve its new certificate at {port}",
-                    desired.label(key)
-                ),
+                format!("{} does not serve its new certificate at {port}", desired.label(key)),
                 requests::journal(&unit, &hosts.target(key).host),
             ));
         }
@@ -56,7 +52,8 @@ pub(super) async fn verify_served(
 }
 
 impl ClusterWork<'_> {
-    /// Issues a certificate. If the CA fails and other steps can run without it, the step is deferred.
+    /// Issues a certificate. If the CA fails and other steps can run without it, the step is
+    /// deferred.
     pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
         let last = held(&self.last).clone();
         if self.can_wait(&last) {
@@ -77,7 +74,9 @@ impl ClusterWork<'_> {
         if let Err(error @ HostError::Ca { .. }) = &issued {
             *held(&self.signs_last) = true;
             if self.can_wait(&last) {
-                tracing::warn!(node = %key, error = %error.line(), "certificate issuance is waiting for the CA");
+                tracing::warn!(
+                    node = %key, error = %error.line(), "certificate issuance is waiting for the CA"
+                );
                 return Ok(Ensure::NotNeeded);
             }
         }

@@ -1,8 +1,8 @@
 //! Starts several members so that they do not wait for each other.
 //!
-//! A member with data listens, loads its database, asks each peer for its data hash (`corrupt.go`, `InitialCheck`), and
-//! only then serves. A peer that serves responds, and one that has not started refuses immediately. For every peer in
-//! between, the member waits until the request times out.
+//! A member with data listens, loads its database, asks each peer for its data hash (`corrupt.go`,
+//! `InitialCheck`), and only then serves. A peer that serves responds, and one that has not started
+//! refuses immediately. For every peer in between, the member waits until the request times out.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ use tokio::{
 use super::{ClusterWork, held};
 use crate::etcd_cluster::observe;
 
-/// etcd's timeout of that request, with the default election timeout. A longer wait would cost more than it saves.
+/// etcd's timeout of that request, with the default election timeout. A longer wait would cost more
+/// than it saves.
 const HASH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The head start of a member whose progress cannot be observed. It is enough for a small database.
@@ -33,8 +34,8 @@ fn is_starting(unit: &UnitFact) -> bool {
 }
 
 impl ClusterWork<'_> {
-    /// Members without data start together, and those with data one after another. A host that fails or stalls does not
-    /// keep the remaining members from starting.
+    /// Members without data start together, and those with data one after another. A host that
+    /// fails or stalls does not keep the remaining members from starting.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
         let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
         let results = if nodes.iter().any(has_data) {
@@ -65,7 +66,9 @@ impl ClusterWork<'_> {
         if started.is_ok() && !is_last {
             let state = timeout_at(deadline, Box::pin(self.await_peer_port(key))).await;
             let state = state.unwrap_or(PeerPortState::Starting);
-            tracing::debug!(node = %key, peer_port = state.as_str_name(), "starting the next member");
+            tracing::debug!(
+                node = %key, peer_port = state.as_str_name(), "starting the next member"
+            );
         }
         started
     }

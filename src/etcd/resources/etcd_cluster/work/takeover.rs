@@ -24,8 +24,8 @@ use crate::{
 };
 
 impl ClusterWork<'_> {
-    /// Copies a member's certificates and records how it is run. The member keeps serving, and anything that would
-    /// block its migration fails here.
+    /// Copies a member's certificates and records how it is run. The member keeps serving, and
+    /// anything that would block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let host = held(&self.last).host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(&self.state(), key);
@@ -35,8 +35,7 @@ impl ClusterWork<'_> {
             origin.client = self.accepted_client(key, &origin, &host).await?;
         }
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
-        self.ensure(key, cluster::before_takeover(self.desired))
-            .await?;
+        self.ensure(key, cluster::before_takeover(self.desired)).await?;
         let needs_copies = cluster::needs_copies(&self.state(), key, &origin);
         if needs_copies {
             self.request_takeover(key, &origin, false).await?;
@@ -52,32 +51,22 @@ impl ClusterWork<'_> {
         }
         let roots = cluster::kept_roots(&self.desired.name, &older, root, &pins);
         let request = self.request(vec![Item::File(roots)]);
-        let note = if origin.is_untouched {
-            Note::Found(origin)
-        } else {
-            Note::Nothing
-        };
+        let note = if origin.is_untouched { Note::Found(origin) } else { Note::Nothing };
         self.write_with_note(key, note, request).await?;
         Ok(Ensure::Updated)
     }
 
-    /// The certificates that the members present to clients, before and after they converge. An unreachable host is left
-    /// out, because a lost bundle must be restored without it.
+    /// The certificates that the members present to clients, before and after they converge. An
+    /// unreachable host is left out, because a lost bundle must be restored without it.
     async fn server_fingerprints(&self) -> BTreeSet<Pin> {
         let observed = held(&self.last).clone();
-        let keys = self
-            .desired
-            .nodes
-            .keys()
-            .filter(|key| observed.host(key).is_some());
+        let keys = self.desired.nodes.keys().filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
             let paths =
                 cluster::server_certificates(&ClusterState::new(self.desired, &observed), key)
                     .into_iter();
-            let certificates = paths.map(|path| CertificateQuery {
-                path,
-                ..CertificateQuery::default()
-            });
+            let certificates =
+                paths.map(|path| CertificateQuery { path, ..CertificateQuery::default() });
             self.hosts.observe(
                 key,
                 ObserveRequest {
@@ -86,10 +75,7 @@ impl ClusterWork<'_> {
                 },
             )
         });
-        let responses = join_all(queries.collect::<Vec<_>>())
-            .await
-            .into_iter()
-            .flatten();
+        let responses = join_all(queries.collect::<Vec<_>>()).await.into_iter().flatten();
         responses
             .flat_map(|response| response.certificates)
             .filter(|certificate| !certificate.fingerprint.is_empty())
@@ -97,7 +83,8 @@ impl ClusterWork<'_> {
             .collect()
     }
 
-    /// The certificate that the member accepts from the provider. `None` stands for its server certificate.
+    /// The certificate that the member accepts from the provider. `None` stands for its server
+    /// certificate.
     async fn accepted_client(
         &self,
         key: &NodeKey,
@@ -117,29 +104,24 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn adopt(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        self.write_with_note(key, Note::Bootstrapped, self.request(Vec::new()))
-            .await
+        self.write_with_note(key, Note::Bootstrapped, self.request(Vec::new())).await
     }
 
     pub(super) async fn retire_job(&self, key: &NodeKey, job: &str) -> Result<Ensure, HostError> {
-        let request = RetireJobRequest {
-            owner: self.owner(),
-            job: job.to_owned(),
-        };
-        let retired = self.hosts.call(key, "RetireJob", |mut client| async move {
-            client.retire_job(request).await
-        });
+        let request = RetireJobRequest { owner: self.owner(), job: job.to_owned() };
+        let retired = self
+            .hosts
+            .call(key, "RetireJob", |mut client| async move { client.retire_job(request).await });
         Ok(ensured(retired.await?.outcome()))
     }
 
-    /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it is repeated from the
-    /// start.
+    /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it
+    /// is repeated from the start.
     pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let is_untouched = held(&self.notes)
-            .origin(key)
-            .is_some_and(|origin| origin.is_untouched);
+        let is_untouched = held(&self.notes).origin(key).is_some_and(|origin| origin.is_untouched);
         if is_untouched {
-            // The previous tool may have added a root since the adoption, which a refresh does not detect.
+            // The previous tool may have added a root since the adoption, which a refresh does not
+            // detect.
             self.keep_certificates(key).await?;
         }
         let origin = held(&self.notes).origin(key).cloned();
@@ -148,8 +130,7 @@ impl ClusterWork<'_> {
         };
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         // From here on, a failure leaves a cluster that must be stored in the state.
-        self.write_with_note(key, Note::TakenOver, self.request(Vec::new()))
-            .await?;
+        self.write_with_note(key, Note::TakenOver, self.request(Vec::new())).await?;
         self.request_takeover(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
         items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
@@ -160,7 +141,8 @@ impl ClusterWork<'_> {
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
         self.write_with_note(key, Note::Nothing, request).await?;
         if !is_untouched {
-            // An interrupted run has enabled our unit, and a reboot may have started it with that run's files.
+            // An interrupted run has enabled our unit, and a reboot may have started it with that
+            // run's files.
             let unit = names::unit(&self.desired.name, key);
             control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
         }
@@ -182,22 +164,14 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             mode,
         });
-        let files = cluster::files(
-            self.desired,
-            key,
-            &self.desired.nodes[key],
-            InitialState::Existing,
-        );
+        let files =
+            cluster::files(self.desired, key, &self.desired.nodes[key], InitialState::Existing);
         let request = TakeOverRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),
             unit: origin.unit.clone(),
             // A member that was taken over gets its copies even if it has lost its data.
-            from: if stops || origin.is_untouched {
-                origin.data.clone()
-            } else {
-                String::new()
-            },
+            from: if stops || origin.is_untouched { origin.data.clone() } else { String::new() },
             to: self.current_configuration(key).paths(key).data,
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
@@ -206,9 +180,7 @@ impl ClusterWork<'_> {
         };
         let response = self
             .hosts
-            .call(key, "TakeOver", |mut client| async move {
-                client.take_over(request).await
-            })
+            .call(key, "TakeOver", |mut client| async move { client.take_over(request).await })
             .await?;
         Ok(ensured(response.outcome()))
     }

@@ -29,9 +29,7 @@ impl ClusterWork<'_> {
             }
             TokenKeyAction::Remove => {
                 let path = self.desired.token_key_path(key);
-                self.ensure(key, vec![Planned::Absent(path)])
-                    .await
-                    .map(drop)
+                self.ensure(key, vec![Planned::Absent(path)]).await.map(drop)
             }
         }
     }
@@ -45,17 +43,13 @@ impl ClusterWork<'_> {
             path: self.desired.token_key_path(source),
             recipient: offered.await?.recipient,
         };
-        let sealed = self
-            .hosts
-            .call(source, "SealTokenKey", |mut client| async move {
-                client.seal_token_key(request).await
-            });
+        let sealed = self.hosts.call(source, "SealTokenKey", |mut client| async move {
+            client.seal_token_key(request).await
+        });
         let sealed = sealed.await?.sealed;
         if sealed.is_empty() {
             // The receiving host would generate a key of its own.
-            return Err(HostError::NotYet(format!(
-                "node {source} sent no token key"
-            )));
+            return Err(HostError::NotYet(format!("node {source} sent no token key")));
         }
         self.write_token_key(key, sealed).await
     }
@@ -68,9 +62,7 @@ impl ClusterWork<'_> {
             sealed,
         };
         let mut request = self.request(Vec::new());
-        request.items.push(Item {
-            item: Some(item::Item::TokenKey(token_key)),
-        });
+        request.items.push(Item { item: Some(item::Item::TokenKey(token_key)) });
         requests::ensure(self.hosts, key, request).await.map(drop)
     }
 }

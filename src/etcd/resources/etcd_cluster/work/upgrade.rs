@@ -17,30 +17,25 @@ use crate::{
 };
 
 impl ClusterWork<'_> {
-    /// Waits until the members have reached the version of the last rollout. The cluster version changes a few seconds
-    /// after the last member, and the storage version follows.
+    /// Waits until the members have reached the version of the last rollout. The cluster version
+    /// changes a few seconds after the last member, and the storage version follows.
     pub(super) async fn await_cluster_version(&self) -> Result<(), HostError> {
         let Some(version) = held(&self.awaits).clone() else {
             return Ok(());
         };
-        self.check_storage_version(&format!("3.{}", version.minor), &[])
-            .await?;
+        self.check_storage_version(&format!("3.{}", version.minor), &[]).await?;
         *held(&self.awaits) = None;
         Ok(())
     }
 
-    /// Fails while a member's cluster or storage version differs from `line`. `joiners` are skipped, because they get
-    /// the format from the others.
+    /// Fails while a member's cluster or storage version differs from `line`. `joiners` are
+    /// skipped, because they get the format from the others.
     pub(super) async fn check_storage_version(
         &self,
         line: &str,
         joiners: &[&NodeKey],
     ) -> Result<(), HostError> {
-        let listed = self
-            .desired
-            .nodes
-            .keys()
-            .filter(|key| !joiners.contains(key));
+        let listed = self.desired.nodes.keys().filter(|key| !joiners.contains(key));
         let queries = listed.map(|key| async move {
             let request = ObserveRequest {
                 etcd: vec![observe::member(self.desired, key)],
@@ -93,12 +88,7 @@ impl ClusterWork<'_> {
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
         let checks = cluster::v2_checks(&self.state());
-        try_join_all(
-            checks
-                .into_iter()
-                .map(|(key, binary)| self.refuse_v2(key, binary)),
-        )
-        .await?;
+        try_join_all(checks.into_iter().map(|(key, binary)| self.refuse_v2(key, binary))).await?;
         let members = desired.nodes.iter().map(|(other, node)| {
             let query = observe::remote_member(desired, key, desired.client_url(node));
             (other.to_string(), query)
@@ -123,12 +113,12 @@ impl ClusterWork<'_> {
             }),
             former: names::kept_before(&desired.name, &desired.version),
         };
-        let response = self
-            .hosts
-            .call(key, "KeepSnapshot", |mut client| async move {
-                client.keep_snapshot(request).await
-            })
-            .await?;
+        let response =
+            self.hosts
+                .call(key, "KeepSnapshot", |mut client| async move {
+                    client.keep_snapshot(request).await
+                })
+                .await?;
         Ok(ensured(response.outcome()))
     }
 }

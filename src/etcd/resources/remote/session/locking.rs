@@ -10,8 +10,8 @@ use runtime::{diagnostics::HostError, session::new_id};
 
 use crate::remote::{facts::Facts, hosts::Hosts};
 
-/// How long to wait for another apply of the same resource. A killed apply releases its locks when its
-/// helpers notice, which takes seconds.
+/// How long to wait for another apply of the same resource. A killed apply releases its locks when
+/// its helpers notice, which takes seconds.
 const LOCK_WAIT_MS: u32 = 20_000;
 
 /// The lock of a resource, held by the helpers on its hosts.
@@ -44,16 +44,16 @@ pub(crate) async fn lock<'a>(
     locked.release().await;
     Err(HostError::refused(
         format!(
-            "only {count} of {} hosts can be reached. A change needs more than half of them, so that two \
-             applies cannot change {name} at once",
+            "only {count} of {} hosts can be reached. A change needs more than half of them, so \
+             that two applies cannot change {name} at once",
             facts.len()
         ),
         "bring the hosts back and run apply again; nothing was changed.",
     ))
 }
 
-/// Takes the lock on the hosts that can be reached, however few, and returns their number. A deletion
-/// continues later on hosts that are down.
+/// Takes the lock on the hosts that can be reached, however few, and returns their number. A
+/// deletion continues later on hosts that are down.
 ///
 /// # Errors
 /// [`HostError`] if another run has it.
@@ -124,9 +124,8 @@ impl<'a> Locked<'a> {
             wait_ms,
             token: self.token.clone(),
         };
-        let taken = self.hosts.call(key, "Lock", |mut client| async move {
-            client.lock(request).await
-        });
+        let taken =
+            self.hosts.call(key, "Lock", |mut client| async move { client.lock(request).await });
         Ok(taken.await?.was_held)
     }
 
@@ -145,8 +144,7 @@ impl<'a> Locked<'a> {
                 Err(error) => return Err(error),
             }
         }
-        self.is_everywhere
-            .store(taken.count == self.nodes, Ordering::Relaxed);
+        self.is_everywhere.store(taken.count == self.nodes, Ordering::Relaxed);
         Ok(taken)
     }
 
@@ -159,8 +157,8 @@ impl<'a> Locked<'a> {
         }
     }
 
-    /// Checks that the lock is still held, and reacquires it where its helper has exited, so that the next
-    /// step cannot overlap with another run.
+    /// Checks that the lock is still held, and reacquires it where its helper has exited, so that
+    /// the next step cannot overlap with another run.
     ///
     /// # Errors
     /// [`HostError`] if another run took it meanwhile, or if fewer than a majority can be reached.
@@ -168,8 +166,8 @@ impl<'a> Locked<'a> {
         self.renew().await.map(|_| ())
     }
 
-    /// Keeps the lock, and returns an observation that was made under it. `observe` may run twice, and must change
-    /// nothing on the hosts.
+    /// Keeps the lock, and returns an observation that was made under it. `observe` may run twice,
+    /// and must change nothing on the hosts.
     ///
     /// # Errors
     /// See [`Self::keep`].
@@ -180,7 +178,8 @@ impl<'a> Locked<'a> {
         if self.is_everywhere.load(Ordering::Relaxed) {
             return observe_during(self.renew(), observe).await;
         }
-        // A concurrent observation would be discarded, and its success would restart the wait for another run's lock.
+        // A concurrent observation would be discarded, and its success would restart the wait for
+        // another run's lock.
         self.keep().await?;
         Ok(Box::pin(observe()).await)
     }
@@ -188,13 +187,8 @@ impl<'a> Locked<'a> {
     /// Releases the lock. On an unreachable host, it ends with the connection.
     pub(crate) async fn release(self) {
         let releases = self.order.iter().map(|key| {
-            let request = UnlockRequest {
-                name: self.name.clone(),
-                token: self.token.clone(),
-            };
-            self.hosts.call(key, "Unlock", |mut client| async move {
-                client.unlock(request).await
-            })
+            let request = UnlockRequest { name: self.name.clone(), token: self.token.clone() };
+            self.hosts.call(key, "Unlock", |mut client| async move { client.unlock(request).await })
         });
         for release in join_all(releases).await {
             if let Err(error) = release {

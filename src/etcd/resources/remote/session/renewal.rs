@@ -17,7 +17,8 @@ pub(super) enum Renewal {
     Interrupted,
 }
 
-/// Runs both concurrently, and observes again unless the first result is as good as one taken after the renewal.
+/// Runs both concurrently, and observes again unless the first result is as good as one taken after
+/// the renewal.
 pub(super) async fn observe_during<F: Future, E>(
     renewal: impl Future<Output = Result<Renewal, E>>,
     observe: impl Fn() -> F,

@@ -55,24 +55,12 @@ async fn a_member_on_the_ca_host_cannot_impersonate_the_ca() {
         let answer = client.get(format!("https://{address}/")).send().await;
         answer.map(|_| ()).map_err(|error| chain(&error))
     };
-    assert_eq!(
-        request(&root, member, None).await,
-        Ok(()),
-        "the dialed address matches"
-    );
-    let refused = request(&root, member, Some(NAME))
-        .await
-        .expect_err("a member");
+    assert_eq!(request(&root, member, None).await, Ok(()), "the dialed address matches");
+    let refused = request(&root, member, Some(NAME)).await.expect_err("a member");
     assert!(refused.contains("not valid for name"), "{refused}");
     assert_eq!(request(&own_root, ca, Some(NAME)).await, Ok(()));
-    assert!(
-        request(&own_root, ca, None).await.is_err(),
-        "not its address"
-    );
-    assert!(
-        request(&root, ca, Some(NAME)).await.is_err(),
-        "another root"
-    );
+    assert!(request(&own_root, ca, None).await.is_err(), "not its address");
+    assert!(request(&root, ca, Some(NAME)).await.is_err(), "another root");
 }
 
 #[tokio::test]

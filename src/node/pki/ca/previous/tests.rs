@@ -24,11 +24,15 @@ fn host(edit: impl Fn(&mut Json)) -> TestHost {
     host.write("/ca/key", &key.serialize_pem());
     host.write("/ca/password", "secret");
     let mut settings = json!({
-        "root": "/ca/root.crt", "federatedRoots": null, "crt": "/ca/intermediate.crt", "key": "/ca/key",
-        "address": ":9000", "insecureAddress": "", "dnsNames": ["10.0.1.10"], "db": {"type": "badgerv2"},
+        "root": "/ca/root.crt", "federatedRoots": null,
+        "crt": "/ca/intermediate.crt", "key": "/ca/key",
+        "address": ":9000", "insecureAddress": "", "dnsNames": ["10.0.1.10"],
+        "db": {"type": "badgerv2"},
         "authority": {
             "claims": {"maxTLSCertDuration": "48h"},
-            "provisioners": [{"type": "JWK", "name": "old", "claims": {"minTLSCertDuration": "1h"}}],
+            "provisioners": [{
+                "type": "JWK", "name": "old", "claims": {"minTLSCertDuration": "1h"}
+            }],
         },
     });
     edit(&mut settings);
@@ -50,7 +54,9 @@ fn copies_the_keys_and_the_effective_claims() {
     let previous = Previous::read(host.root(), COMMAND, "/ca").expect("a CA");
     assert_eq!(
         previous.kept().provisioners[0]["claims"],
-        json!({"minTLSCertDuration": "1h", "maxTLSCertDuration": "48h", "defaultTLSCertDuration": "24h"})
+        json!({
+            "minTLSCertDuration": "1h", "maxTLSCertDuration": "48h", "defaultTLSCertDuration": "24h"
+        })
     );
     let place = host.root().at("/etc/step-ca-k8s");
     let files = previous.files(&place, "").expect("files");
@@ -84,16 +90,8 @@ fn refuses_settings_that_the_new_ca_would_lose() {
         ("crt", json!("ca.crt"), "not an absolute path"),
         ("key", json!("/ca/root_ca_key"), "is not the key of"),
         ("crt", json!("/ca/key"), "exactly one certificate"),
-        (
-            "authority",
-            authority("enableAdmin", json!(true)),
-            "setting enableAdmin",
-        ),
-        (
-            "authority",
-            provisioner(json!({"type": "ACME"})),
-            "only JWK",
-        ),
+        ("authority", authority("enableAdmin", json!(true)), "setting enableAdmin"),
+        ("authority", provisioner(json!({"type": "ACME"})), "only JWK"),
         ("authority", provisioner(json!(7)), "only JWK"),
         (
             "authority",
@@ -109,30 +107,15 @@ fn refuses_settings_that_the_new_ca_would_lose() {
 #[test]
 fn reads_only_command_lines_that_it_understands() {
     let host = host(|_| {});
-    assert_eq!(
-        obstacle(
-            &host,
-            "/usr/bin/step-ca --password-file=/ca/password /ca/ca.json"
-        ),
-        ""
-    );
-    assert_eq!(
-        obstacle(&host, "/usr/bin/step-ca ./ca.json --password-file password"),
-        ""
-    );
+    assert_eq!(obstacle(&host, "/usr/bin/step-ca --password-file=/ca/password /ca/ca.json"), "");
+    assert_eq!(obstacle(&host, "/usr/bin/step-ca ./ca.json --password-file password"), "");
     for (command, expected) in [
         ("/usr/bin/docker run step-ca", "does not start step-ca"),
         ("/opt/bin/step-ca", "no configuration file"),
         ("/opt/bin/step-ca /ca/password", "not valid JSON"),
-        (
-            "/opt/bin/step-ca /ca/ca.json --token=secret",
-            "option --token is",
-        ),
+        ("/opt/bin/step-ca /ca/ca.json --token=secret", "option --token is"),
     ] {
         let found = obstacle(&host, command);
-        assert!(
-            found.contains(expected) && !found.contains("secret"),
-            "{found}"
-        );
+        assert!(found.contains(expected) && !found.contains("secret"), "{found}");
     }
 }

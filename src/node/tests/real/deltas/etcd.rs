@@ -25,19 +25,12 @@ pub(super) type Pair = (Vec<u8>, Vec<u8>, i64, i64, i64, i64);
 pub(super) fn releases() -> Vec<PathBuf> {
     let home = Home::open().expect("the lab's home");
     let programs = Program::named("etcd").expect("the lab has etcd");
-    programs
-        .iter()
-        .map(|program| program.ensure(&home).expect("its binaries"))
-        .collect()
+    programs.iter().map(|program| program.ensure(&home).expect("its binaries")).collect()
 }
 
 async fn run(command: &mut Command) {
     let output = command.output().await.expect("it starts");
-    assert!(
-        output.status.success(),
-        "{command:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 pub(super) struct Etcd {
@@ -55,10 +48,7 @@ impl Etcd {
         let [url, peer] = [(); 2].map(|()| format!("http://{}", lab::loopback::unused_address()));
         let command = |name: &str, words: &[&str]| {
             let mut command = Command::new(binaries.join(name));
-            command
-                .args(words)
-                .current_dir(directory.path())
-                .kill_on_drop(true);
+            command.args(words).current_dir(directory.path()).kill_on_drop(true);
             command
         };
         let member = [
@@ -69,11 +59,7 @@ impl Etcd {
         if let Some((snapshot, flags)) = restore {
             fs::write(directory.path().join("restored.db"), snapshot).expect("a file");
             // It runs bbolt's check of all pages.
-            run(&mut command(
-                "etcdutl",
-                &["snapshot", "status", "restored.db"],
-            ))
-            .await;
+            run(&mut command("etcdutl", &["snapshot", "status", "restored.db"])).await;
             run(command("etcdutl", &["snapshot", "restore", "restored.db"])
                 .args(&member)
                 .args(flags))
@@ -104,41 +90,19 @@ impl Etcd {
             client.get("a", None).await.ok().map(|_| client)
         })
         .await;
-        Self {
-            client,
-            binaries: binaries.to_owned(),
-            url,
-            _process: process,
-            directory,
-        }
+        Self { client, binaries: binaries.to_owned(), url, _process: process, directory }
     }
 
     pub(super) async fn revision(&mut self) -> i64 {
-        Position::read(&mut self.client)
-            .await
-            .expect("a position")
-            .revision
+        Position::read(&mut self.client).await.expect("a position").revision
     }
 
     pub(super) async fn pairs(&self) -> Vec<Pair> {
-        let mut reader = self
-            .client
-            .kv_client()
-            .max_decoding_message_size(usize::MAX);
-        let all = reader
-            .get("", Some(GetOptions::new().with_all_keys()))
-            .await
-            .expect("all keys");
+        let mut reader = self.client.kv_client().max_decoding_message_size(usize::MAX);
+        let all = reader.get("", Some(GetOptions::new().with_all_keys())).await.expect("all keys");
         let pairs = all.kvs().iter().map(|pair| {
             let (key, value) = (pair.key().to_vec(), pair.value().to_vec());
-            (
-                key,
-                value,
-                pair.create_revision(),
-                pair.mod_revision(),
-                pair.version(),
-                pair.lease(),
-            )
+            (key, value, pair.create_revision(), pair.mod_revision(), pair.version(), pair.lease())
         });
         pairs.collect()
     }
@@ -146,10 +110,7 @@ impl Etcd {
     pub(super) async fn snapshot(&self) -> Vec<u8> {
         let path = self.directory.path().join("saved.db");
         let mut save = Command::new(self.binaries.join("etcdctl"));
-        run(save
-            .args(["--endpoints", &self.url, "snapshot", "save"])
-            .arg(&path))
-        .await;
+        run(save.args(["--endpoints", &self.url, "snapshot", "save"]).arg(&path)).await;
         fs::read(path).expect("the snapshot")
     }
 
@@ -181,17 +142,8 @@ impl Etcd {
 }
 
 pub(super) fn entry(kind: Kind, at_s: i64, from: i64, to: i64) -> Entry {
-    let timeline = Timeline {
-        membership: "a".to_owned(),
-        epoch: 0,
-    };
-    Entry {
-        at_s,
-        kind,
-        timeline,
-        from,
-        to,
-    }
+    let timeline = Timeline { membership: "a".to_owned(), epoch: 0 };
+    Entry { at_s, kind, timeline, from, to }
 }
 
 /// The snapshot that a replay produces.

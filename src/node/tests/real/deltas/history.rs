@@ -69,15 +69,10 @@ pub(super) async fn check(binaries: &Path, seed: u64, operations: usize, targets
     history.save().await;
     let mut revisions: Vec<i64> = history.originals.keys().copied().collect();
     revisions.retain(|revision| history.inputs(*revision).is_some());
-    assert!(
-        revisions.len() > operations / 4,
-        "seed {seed}: {revisions:?}"
-    );
+    assert!(revisions.len() > operations / 4, "seed {seed}: {revisions:?}");
     // The first target is early, before any compaction.
-    let mut chosen = BTreeSet::from([
-        revisions[revisions.len() / 4],
-        revisions[revisions.len() - 1],
-    ]);
+    let mut chosen =
+        BTreeSet::from([revisions[revisions.len() / 4], revisions[revisions.len() - 1]]);
     chosen.extend((2..targets).map(|_| history.random.pick(&revisions)));
     let mut hashes = 0;
     for revision in chosen {
@@ -95,24 +90,16 @@ impl History {
 
     /// Some keys are not UTF-8.
     fn key(&mut self) -> Vec<u8> {
-        let start = self
-            .random
-            .pick(&[&b"/a/"[..], &b"/b/\"\n"[..], &b"\xff\x00"[..]]);
+        let start = self.random.pick(&[&b"/a/"[..], &b"/b/\"\n"[..], &b"\xff\x00"[..]]);
         [start, self.random.below(30).to_string().as_bytes()].concat()
     }
 
     fn put(&mut self, key: Vec<u8>) -> TxnOp {
         // Some values need several pages.
-        let size = self
-            .random
-            .pick(&[0, 1, 40, 40, 300, 300, 2000, 4040, 9000]);
+        let size = self.random.pick(&[0, 1, 40, 40, 300, 300, 2000, 4040, 9000]);
         let value = vec![self.random.pick(&[0, b'x', 0xfe]); size];
         let has_lease = !self.leases.is_empty() && self.random.once_in(3);
-        let lease = if has_lease {
-            self.random.pick(&self.leases)
-        } else {
-            0
-        };
+        let lease = if has_lease { self.random.pick(&self.leases) } else { 0 };
         TxnOp::put(key, value, Some(PutOptions::new().with_lease(lease)))
     }
 
@@ -121,33 +108,21 @@ impl History {
         let operations = match self.random.below(20) {
             0 | 1 => {
                 let ttl = 1000 + self.number(1000);
-                let lease = self
-                    .etcd
-                    .client
-                    .lease_grant(ttl, None)
-                    .await
-                    .expect("a lease")
-                    .id();
+                let lease = self.etcd.client.lease_grant(ttl, None).await.expect("a lease").id();
                 self.ttls.insert(lease, ttl);
                 return self.leases.push(lease);
             }
             2 if !self.leases.is_empty() => {
-                let lease = self
-                    .leases
-                    .swap_remove(self.random.below(self.leases.len()));
-                self.etcd
-                    .client
-                    .lease_revoke(lease)
-                    .await
-                    .expect("a revocation");
+                let lease = self.leases.swap_remove(self.random.below(self.leases.len()));
+                self.etcd.client.lease_revoke(lease).await.expect("a revocation");
                 return;
             }
-            3 => vec![TxnOp::delete(
-                &key[..key.len() - 1],
-                Some(DeleteOptions::new().with_prefix()),
-            )],
+            3 => {
+                vec![TxnOp::delete(&key[..key.len() - 1], Some(DeleteOptions::new().with_prefix()))]
+            }
             4 | 5 => vec![TxnOp::delete(key, None)],
-            // etcd's check for duplicate keys misses an open range, so one revision changes the key twice.
+            // etcd's check for duplicate keys misses an open range, so one revision changes the key
+            // twice.
             6 => {
                 let last = b"\xff\xff".to_vec();
                 vec![
@@ -159,29 +134,19 @@ impl History {
                 let keys: BTreeSet<Vec<u8>> =
                     (0..=self.random.below(25)).map(|_| self.key()).collect();
                 let operation = |key| {
-                    if self.random.once_in(4) {
-                        TxnOp::delete(key, None)
-                    } else {
-                        self.put(key)
-                    }
+                    if self.random.once_in(4) { TxnOp::delete(key, None) } else { self.put(key) }
                 };
                 keys.into_iter().map(operation).collect()
             }
             _ => vec![self.put(key)],
         };
-        self.etcd
-            .client
-            .txn(Txn::new().and_then(operations))
-            .await
-            .expect("a transaction");
+        self.etcd.client.txn(Txn::new().and_then(operations)).await.expect("a transaction");
     }
 
     async fn observe(&mut self) {
         let (revision, pairs) = (self.etcd.revision().await, self.etcd.pairs().await);
         let hash = hash(&mut self.etcd).await;
-        self.originals
-            .entry(revision)
-            .or_insert(Original { pairs, hash });
+        self.originals.entry(revision).or_insert(Original { pairs, hash });
     }
 
     /// Mostly up to the last delta, and sometimes past it.
@@ -193,22 +158,13 @@ impl History {
         };
         if revision > self.compacted {
             let physical = Some(CompactionOptions::new().with_physical());
-            self.etcd
-                .client
-                .compact(revision, physical)
-                .await
-                .expect("a compaction");
+            self.etcd.client.compact(revision, physical).await.expect("a compaction");
             self.compacted = revision;
         }
     }
 
     fn next(&self, kind: Kind, from: i64, to: i64) -> Entry {
-        entry(
-            kind,
-            i64::try_from(self.saved.len()).expect("a small number"),
-            from,
-            to,
-        )
+        entry(kind, i64::try_from(self.saved.len()).expect("a small number"), from, to)
     }
 
     fn starts(&self) -> Vec<i64> {
@@ -263,14 +219,9 @@ impl History {
         let files: Vec<Listed> = self.saved.keys().map(file).collect();
         let windows = Chains::read(&files).windows(&self.saved.keys().map(snapshot).collect());
         let recovery = select(&windows, Target::Revision(revision)).ok()?;
-        let (_, snapshot) = self
-            .saved
-            .iter()
-            .find(|(entry, _)| entry.at_s == recovery.snapshot.taken_s)?;
-        let deltas = recovery
-            .deltas
-            .iter()
-            .map(|delta| self.saved[delta].as_slice());
+        let (_, snapshot) =
+            self.saved.iter().find(|(entry, _)| entry.at_s == recovery.snapshot.taken_s)?;
+        let deltas = recovery.deltas.iter().map(|delta| self.saved[delta].as_slice());
         Some((snapshot.as_slice(), deltas.collect()))
     }
 
@@ -286,27 +237,15 @@ impl History {
         let mut restored = Etcd::start(&self.etcd.binaries, Some((&result, &[]))).await;
         let original = &self.originals[&revision];
         assert_eq!(restored.revision().await, revision, "{context}");
-        assert!(
-            restored.pairs().await == original.pairs,
-            "{context}: the keys differ"
-        );
+        assert!(restored.pairs().await == original.pairs, "{context}: the keys differ");
         let hash = hash(&mut restored).await;
         let is_comparable = hash.1 == original.hash.1;
-        assert!(
-            !is_comparable || hash == original.hash,
-            "{context}: the hashes differ"
-        );
+        assert!(!is_comparable || hash == original.hash, "{context}: the hashes differ");
         for (key, .., lease) in original.pairs.iter().filter(|pair| pair.5 != 0) {
             let with_keys = Some(LeaseTimeToLiveOptions::new().with_keys());
-            let found = restored
-                .client
-                .lease_time_to_live(*lease, with_keys)
-                .await
-                .expect("a lease");
-            assert!(
-                found.keys().contains(key),
-                "{context}: lease {lease} lacks a key"
-            );
+            let found =
+                restored.client.lease_time_to_live(*lease, with_keys).await.expect("a lease");
+            assert!(found.keys().contains(key), "{context}: lease {lease} lacks a key");
             let has_ended = !self.leases.contains(lease);
             let ttl = found.granted_ttl();
             assert!(
@@ -316,27 +255,13 @@ impl History {
         }
         // etcd must be able to rebalance the pages that the replay wrote.
         let everything = Some(DeleteOptions::new().with_all_keys());
-        restored
-            .client
-            .delete("", everything)
-            .await
-            .expect("a deletion");
-        let (last, physical) = (
-            restored.revision().await,
-            Some(CompactionOptions::new().with_physical()),
-        );
+        restored.client.delete("", everything).await.expect("a deletion");
+        let (last, physical) =
+            (restored.revision().await, Some(CompactionOptions::new().with_physical()));
         if last > revision {
-            restored
-                .client
-                .compact(last, physical)
-                .await
-                .expect("a compaction");
+            restored.client.compact(last, physical).await.expect("a compaction");
         }
-        restored
-            .client
-            .defragment()
-            .await
-            .expect("a defragmentation");
+        restored.client.defragment().await.expect("a defragmentation");
         assert!(restored.pairs().await.is_empty(), "{context}");
         is_comparable
     }

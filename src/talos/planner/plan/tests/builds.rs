@@ -10,10 +10,7 @@ use crate::{
 };
 
 fn registered() -> Config {
-    Config {
-        artifact_repository: "ghcr.io/x/images".into(),
-        ..config()
-    }
+    Config { artifact_repository: "ghcr.io/x/images".into(), ..config() }
 }
 
 #[test]
@@ -147,9 +144,7 @@ fn a_copy_follows_the_build_of_its_source() {
     // The source now has a different build.
     let recorded = std::mem::replace(&mut world.recorded, source_record);
     world.rebuilds += 1;
-    world
-        .files
-        .retain(|(storage, ..), _| storage != "resources");
+    world.files.retain(|(storage, ..), _| storage != "resources");
     world.run(&source);
     world.run(&source);
     let second = read_copy(&world);
@@ -166,9 +161,7 @@ fn a_copy_follows_the_build_of_its_source() {
     world.files.clear();
     assert!(world.run(&second).ends_with("other bytes"));
     assert!(world.files.is_empty());
-    let Source::Copy(handle) = &second.source else {
-        panic!("a copy")
-    };
+    let Source::Copy(handle) = &second.source else { panic!("a copy") };
     let bytes = world.observe(&second).bytes(&second);
     assert_eq!(bytes.map(|bytes| bytes.sha256), handle.sha256.cloned());
 }

@@ -13,10 +13,7 @@ use crate::{
 #[test]
 fn uploads_the_new_image_before_removing_the_old_one() {
     let (_, mut world) = applied(&config(), &["resources"]);
-    let newer = read(&Config {
-        talos_version: "v1.11.6".into(),
-        ..config()
-    });
+    let newer = read(&Config { talos_version: "v1.11.6".into(), ..config() });
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.6/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.6-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)
@@ -29,10 +26,7 @@ fn uploads_the_new_image_before_removing_the_old_one() {
 #[test]
 fn keeps_old_files_with_keep_previous_or_during_an_outage() {
     let (_, world) = applied(&config(), &[]);
-    let newer = Config {
-        talos_version: "v1.11.6".into(),
-        ..config()
-    };
+    let newer = Config { talos_version: "v1.11.6".into(), ..config() };
     let mut keeping = world.clone();
     keeping.run(&read(&changed(newer.clone(), |config| {
         config.common.keep_previous = true.into();
@@ -90,10 +84,7 @@ fn keeps_a_file_that_was_overwritten_externally() {
     let observed = world.observe(&desired);
     assert_eq!(plan_removal(&observed), []);
     assert_eq!(kept_modified_files(&observed).len(), 1);
-    let other = read(&Config {
-        kernel_args: List::from_iter(["quiet"]),
-        ..config()
-    });
+    let other = read(&Config { kernel_args: List::from_iter(["quiet"]), ..config() });
     let description = world.describe(&other);
     assert!(!description.contains("remove resources"), "{description}");
     assert!(

@@ -27,10 +27,7 @@ fn an_imported_file_is_owned_without_an_upload() {
     let plan = world.describe(&desired);
     assert!(!plan.contains("warned"), "{plan}");
     let steps = world.run(&desired);
-    assert!(
-        steps.contains("adopt ") && !steps.contains("upload "),
-        "{steps}"
-    );
+    assert!(steps.contains("adopt ") && !steps.contains("upload "), "{steps}");
     assert_eq!(world.describe(&desired), "status: ready");
     assert!(world.recorded.imported.is_empty());
     assert_eq!(plan_removal(&world.observe(&desired)).len(), 1);
@@ -54,10 +51,7 @@ fn a_configuration_of_another_image_is_refused() {
         lines(&problems.0)
     };
     assert_eq!(check(&desired), "");
-    let refusal = check(&read(&Config {
-        talos_version: "v1.11.6".into(),
-        ..config()
-    }));
+    let refusal = check(&read(&Config { talos_version: "v1.11.6".into(), ..config() }));
     let expected = "was imported, but the configuration puts resources:iso/talos-v1.11.6-";
     assert!(refusal.contains(expected), "{refusal}");
 }

@@ -97,10 +97,7 @@ fn never_replaces_or_removes_an_adopted_file() {
     let log = world.run(&desired);
     assert!(log.contains("adopt /srv/talos.iso"), "{log}");
     assert_eq!(plan_removal(&world.observe(&desired)), []);
-    let upgraded = Config {
-        talos_version: "v1.11.6".into(),
-        ..config()
-    };
+    let upgraded = Config { talos_version: "v1.11.6".into(), ..config() };
     world.run(&read(&only_at(PATH, upgraded)));
     world.run(&read(&only_at("/srv/moved.iso", config())));
     assert_eq!(world.local[PATH], image);
@@ -109,10 +106,7 @@ fn never_replaces_or_removes_an_adopted_file() {
 #[test]
 fn refuses_paths_that_cannot_hold_a_file() {
     let desired = read(&only_at(PATH, config()));
-    let directory = ObservedLocalFile {
-        is_directory: true,
-        ..ObservedLocalFile::default()
-    };
+    let directory = ObservedLocalFile { is_directory: true, ..ObservedLocalFile::default() };
     let denied = Fact::Unknown("Permission denied".to_owned());
     for fact in [Fact::Known(Some(directory)), denied] {
         let mut observed = World::new(&[]).observe(&desired);

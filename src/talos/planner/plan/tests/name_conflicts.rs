@@ -51,10 +51,7 @@ fn volume(desired: &Desired) -> String {
 /// A world with an unmanaged file that has the desired name.
 fn occupied(desired: &Desired, content: &Bytes) -> World {
     let mut world = World::new(&["resources"]);
-    let file = File {
-        size: content.size_bytes,
-        sha256: content.sha256.clone(),
-    };
+    let file = File { size: content.size_bytes, sha256: content.sha256.clone() };
     let key = world.key("resources", "pve01", &volume(desired));
     world.files.insert(key, file);
     world
@@ -92,10 +89,7 @@ fn adopts_a_file_of_the_same_size_and_never_removes_it() {
 #[test]
 fn a_file_of_a_different_size_requires_overwrite() {
     let desired = read(&config());
-    let other = Bytes {
-        sha256: String::new(),
-        size_bytes: 3,
-    };
+    let other = Bytes { sha256: String::new(), size_bytes: 3 };
     let mut world = occupied(&desired, &other);
     expect![[r#"
         register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
@@ -128,7 +122,11 @@ fn a_node_that_downloads_compares_checksums() {
     assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(plan_removal(&world.observe(&desired)), []);
     world.files.clear();
-    expect!["download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared) directly from the factory"].assert_eq(&world.run(&desired));
+    expect![
+        "download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and \
+         pve03 (shared) directly from the factory"
+    ]
+    .assert_eq(&world.run(&desired));
     assert_eq!(plan_removal(&world.observe(&desired)).len(), 1);
 }
 

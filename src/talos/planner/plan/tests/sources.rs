@@ -21,22 +21,21 @@ fn registers_a_schematic_that_the_factory_lost() {
             register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
             status: the Image Factory https://factory.talos.dev no longer has schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"#]],
     );
-    expect!["register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev"].assert_eq(&world.run(&read(&config())));
+    expect![
+        "register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with \
+         https://factory.talos.dev"
+    ]
+    .assert_eq(&world.run(&read(&config())));
 }
 
 #[test]
 fn registers_the_schematic_with_a_new_factory() {
     let (_, world) = applied(&config(), &["resources"]);
-    let moved = read(&Config {
-        factory_url: "https://factory.example".into(),
-        ..config()
-    });
+    let moved = read(&Config { factory_url: "https://factory.example".into(), ..config() });
     let description = world.describe(&moved);
     let id = moved.artifact_id();
     assert!(
-        description.contains(&format!(
-            "register schematic {id} with https://factory.example"
-        )),
+        description.contains(&format!("register schematic {id} with https://factory.example")),
         "{description}"
     );
     // Older records hold only the ID.
@@ -66,7 +65,8 @@ fn reports_checksum_and_digest_without_a_destination() {
     let digest = observed.recorded.installer_digest(&desired);
     assert!(
         digest.as_ref().is_some_and(|digest| digest.starts_with(
-            "factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515@sha256:"
+            "factory.talos.dev/nocloud-installer/\
+             ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515@sha256:"
         )),
         "{digest:?}"
     );
@@ -102,10 +102,7 @@ fn the_imager_builds_once_for_all_machines() {
     let elsewhere = read(&changed(imager_config(), |config| {
         config.common.proxmox = List::from_iter([proxmox("local", &["pve02"])]);
     }));
-    let mut other = World {
-        recorded: Recorded::default(),
-        ..world.clone()
-    };
+    let mut other = World { recorded: Recorded::default(), ..world.clone() };
     expect![[r#"
         fetch the image from registry.example.org/infra/talos-images@sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
         adopt tag registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba, which points to sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
@@ -192,9 +189,7 @@ fn a_copy_uploads_the_source_image_to_other_nodes() {
     assert_eq!(world.describe(&copy), "status: ready");
     assert_eq!(copy.file_name, source.file_name);
     assert_eq!(copy.installer_image(), source.installer_image());
-    world
-        .files
-        .retain(|(storage, ..), _| storage == "resources");
+    world.files.retain(|(storage, ..), _| storage == "resources");
     expect![[r#"
         drift: pve04: local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing
         fetch the image from the source artifact
@@ -210,7 +205,10 @@ fn a_copy_with_a_known_checksum_skips_the_local_fetch() {
     world.recorded = Recorded::default();
     target(&mut configured.common, 0).transfer = "download".into();
     let copy = Desired::read_copy(&configured, &mut Problems::default()).expect("a copy");
-    expect!["download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04 directly from the factory"]
-        .assert_eq(&world.run(&copy));
+    expect![
+        "download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04 directly from the \
+         factory"
+    ]
+    .assert_eq(&world.run(&copy));
     assert_eq!(world.describe(&copy), "status: ready");
 }

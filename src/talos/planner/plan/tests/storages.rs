@@ -130,9 +130,7 @@ fn keeps_ownership_when_a_storage_is_no_longer_shared() {
     world.shared.clear();
     let files = std::mem::take(&mut world.files);
     for ((storage, _, volume), file) in files {
-        world
-            .files
-            .insert((storage, "pve01".to_owned(), volume), file);
+        world.files.insert((storage, "pve01".to_owned(), volume), file);
     }
     world.run(&desired);
     assert_eq!(world.describe(&desired), "status: ready");
@@ -144,10 +142,7 @@ fn keeps_ownership_when_a_storage_is_no_longer_shared() {
 #[test]
 fn trusts_the_record_without_an_observation() {
     let (desired, world) = applied(&installer(config()), &[]);
-    let unobserved = Observed {
-        recorded: world.recorded.clone(),
-        ..Observed::default()
-    };
+    let unobserved = Observed { recorded: world.recorded.clone(), ..Observed::default() };
     assert_eq!(plan(&desired, &unobserved).steps, []);
     assert_eq!(drift(&desired, &unobserved), Vec::<String>::new());
     // A new node has not been observed yet.

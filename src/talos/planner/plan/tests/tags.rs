@@ -20,7 +20,11 @@ fn restores_a_moved_or_deleted_tag() {
         drift: tag ghcr.io/x/installer:v1.11.5-ce4c9805 points to a different image (sha256:other instead of sha256:7d40fe97f02cb18393aa9ec3a858c1959f11bc53362c27569ff2705f15e0f224)
         restore tag ghcr.io/x/installer:v1.11.5-ce4c9805 to sha256:7d40fe97f02cb18393aa9ec3a858c1959f11bc53362c27569ff2705f15e0f224
         status: tag ghcr.io/x/installer:v1.11.5-ce4c9805 points to a different image (sha256:other instead of sha256:7d40fe97f02cb18393aa9ec3a858c1959f11bc53362c27569ff2705f15e0f224)"#]].assert_eq(&world.describe(&desired));
-    expect!["restore tag ghcr.io/x/installer:v1.11.5-ce4c9805 to sha256:7d40fe97f02cb18393aa9ec3a858c1959f11bc53362c27569ff2705f15e0f224"].assert_eq(&world.run(&desired));
+    expect![
+        "restore tag ghcr.io/x/installer:v1.11.5-ce4c9805 to \
+         sha256:7d40fe97f02cb18393aa9ec3a858c1959f11bc53362c27569ff2705f15e0f224"
+    ]
+    .assert_eq(&world.run(&desired));
     assert_eq!(world.recorded.installer_digest(&desired), digest);
     world.tags.clear();
     expect![[r#"
@@ -31,7 +35,13 @@ fn restores_a_moved_or_deleted_tag() {
     // The manifest was deleted too.
     world.tags.clear();
     world.manifests.clear();
-    expect!["copy the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5 to ghcr.io/x/installer:v1.11.5-ce4c9805"].assert_eq(&world.run(&desired));
+    expect![
+        "copy the installer \
+         factory.talos.dev/nocloud-installer/\
+         ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5 to \
+         ghcr.io/x/installer:v1.11.5-ce4c9805"
+    ]
+    .assert_eq(&world.run(&desired));
     assert_eq!(world.describe(&desired), "status: ready");
 }
 
@@ -47,10 +57,7 @@ fn an_adopted_installer_that_was_deleted_and_rebuilt_is_adopted_again() {
     world.manifests.clear();
     world.run(&desired);
     let digest = world.recorded.installer_digest(&desired);
-    assert_eq!(
-        digest.as_deref(),
-        Some("ghcr.io/x/installer@sha256:rebuilt")
-    );
+    assert_eq!(digest.as_deref(), Some("ghcr.io/x/installer@sha256:rebuilt"));
     assert_eq!(world.describe(&desired), "status: ready");
 }
 
@@ -59,10 +66,7 @@ fn moving_a_tag_of_a_different_image_requires_overwrite_tag() {
     let mut configured = installer(imager_config());
     let mut world = World::new(&[]);
     let place = read(&configured).installer.expect("an installer").place;
-    let other = ObservedTag {
-        digest: "sha256:other".to_owned(),
-        ..ObservedTag::default()
-    };
+    let other = ObservedTag { digest: "sha256:other".to_owned(), ..ObservedTag::default() };
     world.tags.insert(place.to_string(), other);
     expect![[r#"
         build the ISO for nocloud

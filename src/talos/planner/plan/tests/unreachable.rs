@@ -122,39 +122,23 @@ fn rejects_a_write_without_the_privilege() {
     let found = plan(&desired, &missing_privileges(&world));
     assert_eq!(found.refusals.len(), 1, "once for all nodes: {found:?}");
     assert_eq!(found.refusals[0].path.dotted(), "proxmox.0.storage");
-    assert!(
-        found.refusals[0]
-            .detail()
-            .contains("Datastore.AllocateTemplate on")
-    );
+    assert!(found.refusals[0].detail().contains("Datastore.AllocateTemplate on"));
     assert_eq!(found.blocked_at(), Some(&found.refusals[0].path));
     // The image is neither fetched nor uploaded.
     let transfers = |step: &Step| matches!(step, Step::FetchImage { .. } | Step::Upload { .. });
     assert!(!found.steps.iter().any(transfers), "{:?}", found.steps);
     // A login without read access is an error, not an outage.
     let mut hidden = missing_privileges(&world);
-    for fact in hidden
-        .storages
-        .values_mut()
-        .flat_map(|nodes| nodes.values_mut())
-    {
+    for fact in hidden.storages.values_mut().flat_map(|nodes| nodes.values_mut()) {
         *fact = Fact::Unknown("403".to_owned());
     }
     let found = plan(&desired, &hidden);
-    assert_eq!(
-        (found.refusals.len(), found.waits.len()),
-        (1, 0),
-        "{found:?}"
-    );
+    assert_eq!((found.refusals.len(), found.waits.len()), (1, 0), "{found:?}");
     // An existing file needs no write privilege, and stays recorded if read access is revoked.
     world.run(&desired);
     assert_eq!(status(&desired, &missing_privileges(&world)), "ready");
     let mut hidden = missing_privileges(&world);
-    for fact in hidden
-        .storages
-        .values_mut()
-        .flat_map(|nodes| nodes.values_mut())
-    {
+    for fact in hidden.storages.values_mut().flat_map(|nodes| nodes.values_mut()) {
         *fact = Fact::Unknown("403".to_owned());
     }
     assert_eq!(plan(&desired, &hidden).refusals, []);
@@ -186,10 +170,8 @@ fn rejects_a_node_without_the_shared_storage() {
     world.run(&desired);
     let mut observed = world.observe(&desired);
     let nodes = observed.storages.get_mut("resources").expect("observed");
-    let actual = ObservedStorage {
-        absent: Some(Absent::StorageOnNode),
-        ..ObservedStorage::default()
-    };
+    let actual =
+        ObservedStorage { absent: Some(Absent::StorageOnNode), ..ObservedStorage::default() };
     nodes.insert("pve03".to_owned(), Fact::Known(actual));
     let refusals = plan(&desired, &observed).refusals;
     assert_eq!(refusals.len(), 1);

@@ -23,11 +23,7 @@ fn validates_a_raw_schematic_and_its_conflicts() {
             E kernel_args: kernel_args conflicts with schematic: The schematic defines the entire image. Move kernel_args into the schematic, or remove one of the two.
             E bootloader: bootloader conflicts with schematic: The schematic defines the entire image. Move bootloader into the schematic, or remove one of the two."#]],
     );
-    let raw = Config {
-        extensions: Attr::Null,
-        schematic: "customization: {}".into(),
-        ..config()
-    };
+    let raw = Config { extensions: Attr::Null, schematic: "customization: {}".into(), ..config() };
     check(
         raw.clone(),
         |config| config.schematic = "customisation: {}\nx: y".into(),
@@ -40,7 +36,9 @@ fn validates_a_raw_schematic_and_its_conflicts() {
         raw,
         |config| config.schematic = args.into(),
         &expect![
-            "E schematic: talos.platform conflicts with platform: talos.platform=metal would override the image's platform, nocloud, so the node would ignore that platform's metadata, such as its IP address. Remove the argument, or change platform."
+            "E schematic: talos.platform conflicts with platform: talos.platform=metal would \
+             override the image's platform, nocloud, so the node would ignore that platform's \
+             metadata, such as its IP address. Remove the argument, or change platform."
         ],
     );
 }
@@ -91,7 +89,8 @@ fn rejects_attributes_of_the_other_mode() {
         imager_config(),
         |config| target(&mut config.common, 0).transfer = "download".into(),
         &expect![
-            "E proxmox.0.transfer: No URL to download from: A node can download only images from an Image Factory. Remove transfer to upload the image instead."
+            "E proxmox.0.transfer: No URL to download from: A node can download only images from \
+             an Image Factory. Remove transfer to upload the image instead."
         ],
     );
     check(
@@ -165,7 +164,9 @@ fn reports_invalid_and_ineffective_content() {
             config.kernel_args = List::from_iter(["console=ttyS0"]);
         },
         &expect![
-            "W kernel_args: The installer ignores kernel arguments: The arguments apply to the boot image but are lost after installation. Before Talos 1.10, the installer reads them from machine.install.extraKernelArgs in the machine configuration."
+            "W kernel_args: The installer ignores kernel arguments: The arguments apply to the \
+             boot image but are lost after installation. Before Talos 1.10, the installer reads \
+             them from machine.install.extraKernelArgs in the machine configuration."
         ],
     );
     check(
@@ -201,7 +202,8 @@ fn reports_invalid_and_ineffective_content() {
         config(),
         |config| config.bootloader = "sd-boot".into(),
         &expect![
-            "W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID."
+            "W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs \
+             since Talos 1.12. It still changes the schematic ID."
         ],
     );
     check(

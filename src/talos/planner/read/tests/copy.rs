@@ -32,7 +32,8 @@ fn a_copy_requires_a_source_with_an_image() {
     check(
         |given| given.url = Attr::Null,
         expect![
-            "E source: The source has no location: The source has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it."
+            "E source: The source has no location: The source has no url, oci or path. Set \
+             artifact_repository or local_file on the talos_artifact that builds it."
         ],
     );
 }
@@ -50,10 +51,7 @@ fn validates_the_attributes_of_a_source() {
         ..Handle::default()
     };
     let faults = |source: Handle| {
-        let config = CopyConfig {
-            source: source.into(),
-            ..CopyConfig::default()
-        };
+        let config = CopyConfig { source: source.into(), ..CopyConfig::default() };
         let mut problems = Problems::default();
         let desired = Desired::read_copy(&config, &mut problems);
         assert_eq!(desired.is_none(), problems.has_errors());
@@ -61,10 +59,7 @@ fn validates_the_attributes_of_a_source() {
     };
     assert_eq!(faults(source.clone()), 0);
     let with = |member: Member, value: Attr<String>| {
-        let mut source = Handle {
-            path: "/srv/x.iso".into(),
-            ..source.clone()
-        };
+        let mut source = Handle { path: "/srv/x.iso".into(), ..source.clone() };
         *member(&mut source) = value;
         faults(source)
     };
@@ -73,21 +68,12 @@ fn validates_the_attributes_of_a_source() {
         (
             (|source| &mut source.url) as Member,
             "http://[::1]:8080/x.iso",
-            &[
-                "ftp://x/y.iso",
-                "https:///x.iso",
-                "https://x/my image.iso",
-                "",
-            ][..],
+            &["ftp://x/y.iso", "https:///x.iso", "https://x/my image.iso", ""][..],
         ),
         (
             |source| &mut source.oci,
             &digest,
-            &[
-                "ghcr.io/x/images",
-                "images:v1",
-                "ghcr.io/x/images@sha256:aa",
-            ],
+            &["ghcr.io/x/images", "images:v1", "ghcr.io/x/images@sha256:aa"],
         ),
         (
             |source| &mut source.sha256,
@@ -101,33 +87,15 @@ fn validates_the_attributes_of_a_source() {
             assert_eq!(with(member, (*text).into()), 1, "{text}");
         }
     }
-    let unpublished = Handle {
-        url: Attr::Null,
-        oci: Attr::unknown(),
-        ..source.clone()
-    };
+    let unpublished = Handle { url: Attr::Null, oci: Attr::unknown(), ..source.clone() };
     assert_eq!(faults(unpublished), 0);
-    for name in [
-        None,
-        Some("../my image.iso"),
-        Some("my image.iso"),
-        Some("x.qcow2"),
-    ] {
-        let named = Handle {
-            file_name: name.into(),
-            ..source.clone()
-        };
+    for name in [None, Some("../my image.iso"), Some("my image.iso"), Some("x.qcow2")] {
+        let named = Handle { file_name: name.into(), ..source.clone() };
         assert_eq!(faults(named), 1, "{name:?}");
     }
     for other in [
-        Handle {
-            architecture: "amd65".into(),
-            ..source.clone()
-        },
-        Handle {
-            format: "vmdk".into(),
-            ..source.clone()
-        },
+        Handle { architecture: "amd65".into(), ..source.clone() },
+        Handle { format: "vmdk".into(), ..source.clone() },
     ] {
         assert_eq!(faults(other), 1);
     }

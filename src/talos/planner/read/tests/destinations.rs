@@ -46,7 +46,8 @@ fn validates_names_and_destinations() {
         config(),
         |config| config.artifact_repository = "Images".into(),
         &expect![
-            "E artifact_repository: Invalid repository: A repository must include a registry and a path, such as ghcr.io/example/installer."
+            "E artifact_repository: Invalid repository: A repository must include a registry and \
+             a path, such as ghcr.io/example/installer."
         ],
     );
     check(
@@ -66,10 +67,7 @@ fn validates_storages_and_nodes() {
     check(
         config(),
         |config| {
-            push(
-                &mut config.common.proxmox,
-                proxmox("resources", &["pve03", "pve04"]),
-            );
+            push(&mut config.common.proxmox, proxmox("resources", &["pve03", "pve04"]));
             push(&mut config.common.proxmox, proxmox("a:b", &[]));
             push(
                 &mut config.common.proxmox,

@@ -29,10 +29,8 @@ fn installer(repository: &str, tag: Option<&str>, platform: Option<&str>) -> Att
 
 #[test]
 fn derives_outputs_at_plan_time() {
-    let desired = read(&Config {
-        installer: installer("ghcr.io/x/installer", None, None),
-        ..config()
-    });
+    let desired =
+        read(&Config { installer: installer("ghcr.io/x/installer", None, None), ..config() });
     let description = format!(
         "{}\n{}\n{:?}\n{:?}\n{:?}\n{}",
         desired.artifact_id(),
@@ -55,16 +53,10 @@ fn derives_outputs_at_plan_time() {
 fn uses_explicit_file_name_and_tag() {
     let desired = read(&changed(imager_config(), |config| {
         config.common.file_name = "talos-frr-v1.11.5-nocloud-amd64.iso".into();
-        config.installer = installer(
-            "registry.example.org/infra/talos-frr-installer",
-            Some("v1.11.5"),
-            None,
-        );
+        config.installer =
+            installer("registry.example.org/infra/talos-frr-installer", Some("v1.11.5"), None);
     }));
-    assert_eq!(
-        desired.file_ids()["pve01"],
-        "local:iso/talos-frr-v1.11.5-nocloud-amd64.iso"
-    );
+    assert_eq!(desired.file_ids()["pve01"], "local:iso/talos-frr-v1.11.5-nocloud-amd64.iso");
     assert_eq!(
         desired.installer_image().as_deref(),
         Some("registry.example.org/infra/talos-frr-installer:v1.11.5")
@@ -74,10 +66,7 @@ fn uses_explicit_file_name_and_tag() {
 #[test]
 fn prefers_the_id_that_the_factory_returned() {
     let other = "a".repeat(64);
-    let inputs = FactoryInputs {
-        server_id: Some(other.clone()),
-        default_url: None,
-    };
+    let inputs = FactoryInputs { server_id: Some(other.clone()), default_url: None };
     let desired =
         Desired::read(&config(), &inputs, &mut Problems::default()).expect("a valid configuration");
     assert_eq!(desired.artifact_id(), other);
@@ -109,7 +98,9 @@ fn validates_enumerations_and_versions() {
         config(),
         |config| config.kubernetes_version = "v1.28.0".into(),
         &expect![
-            "W kubernetes_version: Incompatible Talos and Kubernetes versions: Talos v1.11.5 supports Kubernetes 1.29 to 1.34, not 1.28.0. The image is not affected, because the machine configuration selects the Kubernetes version."
+            "W kubernetes_version: Incompatible Talos and Kubernetes versions: Talos v1.11.5 \
+             supports Kubernetes 1.29 to 1.34, not 1.28.0. The image is not affected, because the \
+             machine configuration selects the Kubernetes version."
         ],
     );
     check(
@@ -159,7 +150,11 @@ fn warns_if_image_and_installer_platforms_differ() {
         config(),
         |config| config.installer = installer("ghcr.io/x/installer", None, Some("metal")),
         &expect![
-            "W installer.platform: Image and installer have different platforms: Since Talos 1.10, the installer sets the platform. A node that boots the nocloud image and installs the metal installer no longer reads nocloud metadata, such as its hostname and addresses. Configure its network in the machine configuration, or remove installer.platform."
+            "W installer.platform: Image and installer have different platforms: Since Talos \
+             1.10, the installer sets the platform. A node that boots the nocloud image and \
+             installs the metal installer no longer reads nocloud metadata, such as its hostname \
+             and addresses. Configure its network in the machine configuration, or remove \
+             installer.platform."
         ],
     );
     // With the imager, a different platform is deliberate.

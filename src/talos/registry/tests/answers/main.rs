@@ -13,10 +13,8 @@ use registry::{
 use server::{Answer, Server};
 
 fn client(host: &str) -> Registries {
-    let credentials = Credentials::Basic {
-        user: "ops".to_owned(),
-        password: Secret::new("hunter2"),
-    };
+    let credentials =
+        Credentials::Basic { user: "ops".to_owned(), password: Secret::new("hunter2") };
     Registries::new(Settings {
         keychain: Keychain::anonymous().with(host, credentials),
         retries: 2,
@@ -50,9 +48,7 @@ async fn artifact(host: &str, path: &std::path::Path) -> Result<registry::Pushed
         file_name: "x".to_owned(),
         annotations: std::collections::BTreeMap::new(),
     };
-    client(host)
-        .push_artifact(&artifact, &tag(host), false, &Progress::silent())
-        .await
+    client(host).push_artifact(&artifact, &tag(host), false, &Progress::silent()).await
 }
 
 #[tokio::test]
@@ -60,10 +56,7 @@ async fn honours_retry_after() {
     let busy = || Answer::status(429).header("retry-after", &0);
     let server = Server::of([busy(), busy(), found("a")]).await;
     let found = client(&server.host()).find(&tag(&server.host())).await;
-    assert_eq!(
-        found.expect("after two pauses").map(|found| found.digest),
-        Some(Digest::of(b"a"))
-    );
+    assert_eq!(found.expect("after two pauses").map(|found| found.digest), Some(Digest::of(b"a")));
     assert_eq!(server.requests().len(), 3);
 }
 
@@ -73,7 +66,9 @@ async fn fails_if_retry_after_is_too_long() {
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("too long");
     assert!(
-        matches!(error, Error::RateLimited { retry_after: Some(pause), .. } if pause.as_secs() == 3600),
+        matches!(
+            error, Error::RateLimited { retry_after: Some(pause), .. } if pause.as_secs() == 3600
+        ),
         "{error}"
     );
     assert!(error.to_string().contains("3600 s"), "{error}");
@@ -84,10 +79,7 @@ async fn reports_a_persistent_server_error() {
     let server = Server::of([502, 503, 500].map(Answer::status)).await;
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("three faults");
-    assert!(
-        matches!(error, Error::Server { status: 500, .. }),
-        "{error}"
-    );
+    assert!(matches!(error, Error::Server { status: 500, .. }), "{error}");
     assert!(error.is_unreachable() && error.is_transient());
 }
 
@@ -148,9 +140,7 @@ async fn detects_a_concurrent_push_before_writing_the_tag() {
         Answer::status(200),
         Answer::status(200),
         found(other),
-        Answer::status(200)
-            .header("content-type", &index)
-            .body(other),
+        Answer::status(200).header("content-type", &index).body(other),
     ])
     .await;
     let error = artifact(&server.host(), &path).await;
@@ -169,12 +159,7 @@ async fn does_not_send_credentials_to_a_redirect_target() {
     let mut bytes = Vec::new();
     let descriptor = Descriptor::of("x", b"content");
     client(&server.host())
-        .pull_blob(
-            &repository(&server.host()),
-            &descriptor,
-            &mut bytes,
-            &Progress::silent(),
-        )
+        .pull_blob(&repository(&server.host()), &descriptor, &mut bytes, &Progress::silent())
         .await
         .expect("it is where the registry says");
     assert_eq!(bytes, b"content");
@@ -212,15 +197,11 @@ async fn does_not_send_credentials_to_an_external_upload_location() {
         Answer::status(201),
     ])
     .await;
-    artifact(&server.host(), &path)
-        .await
-        .expect("the push succeeds");
+    artifact(&server.host(), &path).await.expect("the push succeeds");
     let stored = store.requests();
     assert!(stored[0].starts_with("PATCH /upload?state=a%2Fb "));
     assert!(stored[1].starts_with("PUT /upload?state=a%2Fb&digest=sha256%3A"));
-    let shown = stored
-        .iter()
-        .any(|request| request.contains("authorization"));
+    let shown = stored.iter().any(|request| request.contains("authorization"));
     assert!(!shown, "{stored:?}");
 }
 
@@ -242,23 +223,13 @@ async fn detects_digest_mismatches() {
     let registries = client(&server.host());
     let descriptor = Descriptor::of("x", b"content");
     let error = registries
-        .pull_blob(
-            &repository(&server.host()),
-            &descriptor,
-            &mut Vec::new(),
-            &Progress::silent(),
-        )
+        .pull_blob(&repository(&server.host()), &descriptor, &mut Vec::new(), &Progress::silent())
         .await
         .expect_err("another content");
     assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
     server.then([Answer::status(200).body("content and more")]);
     let error = registries
-        .pull_blob(
-            &repository(&server.host()),
-            &descriptor,
-            &mut Vec::new(),
-            &Progress::silent(),
-        )
+        .pull_blob(&repository(&server.host()), &descriptor, &mut Vec::new(), &Progress::silent())
         .await
         .expect_err("too much");
     assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");

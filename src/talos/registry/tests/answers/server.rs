@@ -23,25 +23,16 @@ pub(crate) struct Answer {
 
 impl Answer {
     pub(crate) fn status(status: u16) -> Self {
-        Self {
-            status,
-            headers: String::new(),
-            body: String::new(),
-            is_silent: false,
-        }
+        Self { status, headers: String::new(), body: String::new(), is_silent: false }
     }
 
     /// Never responds, but keeps the connection open.
     pub(crate) fn silence() -> Self {
-        Self {
-            is_silent: true,
-            ..Self::status(0)
-        }
+        Self { is_silent: true, ..Self::status(0) }
     }
 
     pub(crate) fn header(mut self, name: &str, value: &dyn Display) -> Self {
-        self.headers
-            .push_str(&format_args!("{name}: {value}\r\n").to_string());
+        self.headers.push_str(&format_args!("{name}: {value}\r\n").to_string());
         self
     }
 
@@ -68,9 +59,7 @@ impl Drop for Server {
 
 impl Server {
     pub(crate) async fn of(answers: impl IntoIterator<Item = Answer>) -> Self {
-        let listener = TcpListener::bind(("127.0.0.1", 0))
-            .await
-            .expect("loopback has a free port");
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("loopback has a free port");
         let address = listener.local_addr().expect("it is bound");
         let answers = Arc::new(Mutex::new(answers.into_iter().collect()));
         let requests = Arc::new(Mutex::new(Vec::new()));
@@ -81,12 +70,7 @@ impl Server {
                 connections.spawn(answer(stream, prepared.clone(), recorded.clone()));
             }
         });
-        Self {
-            address,
-            task,
-            answers,
-            requests,
-        }
+        Self { address, task, answers, requests }
     }
 
     pub(crate) fn host(&self) -> String {

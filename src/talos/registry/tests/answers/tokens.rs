@@ -58,9 +58,7 @@ async fn a_destination_that_denies_pull_access_is_read_with_push_access() {
     let read = client(&host).read_destination(&tag(&host)).await;
     assert!(matches!(read, Ok(None)), "{read:?}");
     let requests = server.requests();
-    let tokens = requests
-        .iter()
-        .filter(|head| head.starts_with("GET /token"));
+    let tokens = requests.iter().filter(|head| head.starts_with("GET /token"));
     let asks_to_push: Vec<_> = tokens.map(|head| head.contains("push")).collect();
     assert_eq!(asks_to_push, [false, false, true]);
 }

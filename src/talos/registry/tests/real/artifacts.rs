@@ -36,10 +36,7 @@ async fn finds_an_artifact_by_tag_and_by_digest() {
     let path = directory.path().join("built.iso");
     fs::write(&path, b"an image").expect("written");
     let to = tag(server.host(), "x/talos-images:v1");
-    assert_eq!(
-        registries.find_artifact(&to).await.expect("a response"),
-        None
-    );
+    assert_eq!(registries.find_artifact(&to).await.expect("a response"), None);
     let silent = Progress::silent();
     let pushed = registries
         .push_artifact(&artifact(&path, None), &to, false, &silent)
@@ -56,9 +53,7 @@ async fn finds_an_artifact_by_tag_and_by_digest() {
         assert_eq!(found.file_name(), Some("x.iso"));
         assert_eq!(found.annotations["version"], "v1.11.5");
     }
-    let again = registries
-        .push_artifact(&artifact(&path, None), &to, false, &silent)
-        .await;
+    let again = registries.push_artifact(&artifact(&path, None), &to, false, &silent).await;
     assert_eq!(again.expect("it exists").outcome, Outcome::Adopted);
 }
 

@@ -15,19 +15,10 @@ async fn copies_an_index_with_all_platforms() {
     let image = Image::open(directory.path()).await.expect("a valid layout");
     let from = tag(one.host(), "siderolabs/installer:v1");
     let silent = Progress::silent();
-    registries
-        .push(&image, &from, false, &silent)
-        .await
-        .expect("the push succeeds");
+    registries.push(&image, &from, false, &silent).await.expect("the push succeeds");
     let to = tag(other.host(), "x/installer:mine");
-    let copied = registries
-        .copy(&from, &to, false, &silent)
-        .await
-        .expect("copied");
-    assert_eq!(
-        (copied.digest, copied.outcome),
-        (image.digest(), Outcome::Created)
-    );
+    let copied = registries.copy(&from, &to, false, &silent).await.expect("copied");
+    assert_eq!((copied.digest, copied.outcome), (image.digest(), Outcome::Created));
     let index = registries.read(&to).await.expect("a response");
     let Body::Index(index) = index.expect("it exists").body else {
         panic!("it is an index");
@@ -53,16 +44,10 @@ async fn mounts_blobs_within_one_registry() {
     let image = Image::open(directory.path()).await.expect("a valid layout");
     let from = tag(server.host(), "x/one:v1");
     let silent = Progress::silent();
-    registries
-        .push(&image, &from, false, &silent)
-        .await
-        .expect("the push succeeds");
+    registries.push(&image, &from, false, &silent).await.expect("the push succeeds");
     let to = tag(server.host(), "x/two:v1");
     let before = server.count_lines("PATCH");
-    registries
-        .copy(&from, &to, false, &silent)
-        .await
-        .expect("copied");
+    registries.copy(&from, &to, false, &silent).await.expect("copied");
     assert_eq!(server.count_lines("PATCH"), before, "blobs were mounted");
     assert!(registries.find(&to).await.expect("a response").is_some());
 }
@@ -80,10 +65,7 @@ async fn copies_an_installer_from_an_image_factory() {
     let id = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
     let from = tag(&factory.host(), &format!("nocloud-installer/{id}:v1.11.5"));
     let to = tag(own.host(), "x/installer:v1.11.5");
-    let copied = registries
-        .copy(&from, &to, false, &Progress::silent())
-        .await
-        .expect("copied");
+    let copied = registries.copy(&from, &to, false, &Progress::silent()).await.expect("copied");
     let there = registries.find(&from).await.expect("a response");
     assert_eq!(Some(copied.digest), there.map(|found| found.digest));
     let unknown = tag(&factory.host(), &format!("nocloud-installer/{id}:v1.9.9"));

@@ -49,10 +49,7 @@ async fn rejects_files_that_are_not_images() {
     let path = directory.path().join("x.tar");
     assert!(matches!(refusal(&path).await, ImageError::Read { .. }));
     fs::write(&path, b"\x1f\x8b\x08").expect("written");
-    assert!(matches!(
-        refusal(&path).await,
-        ImageError::Compressed { .. }
-    ));
+    assert!(matches!(refusal(&path).await, ImageError::Compressed { .. }));
     fs::write(&path, [0; 1024]).expect("written");
     let error = refusal(&path).await;
     assert!(matches!(error, ImageError::UnknownFormat { .. }), "{error}");
@@ -65,10 +62,8 @@ async fn detects_a_corrupted_layer() {
     let archive = Archive::of("one");
     let mut bytes = fs::read(archive.path()).expect("a valid archive");
     let layer = &layers("one")[0].compressed;
-    let start = bytes
-        .windows(layer.len())
-        .position(|window| window == layer)
-        .expect("the layer is in it");
+    let start =
+        bytes.windows(layer.len()).position(|window| window == layer).expect("the layer is in it");
     bytes[start + layer.len() - 1] ^= 1;
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
@@ -78,11 +73,5 @@ async fn detects_a_corrupted_layer() {
     bytes.truncate(start + 10);
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
-    assert!(
-        matches!(
-            error,
-            ImageError::Read { .. } | ImageError::UnknownFormat { .. }
-        ),
-        "{error}"
-    );
+    assert!(matches!(error, ImageError::Read { .. } | ImageError::UnknownFormat { .. }), "{error}");
 }

@@ -74,20 +74,14 @@ async fn resumes_an_interrupted_download() {
 async fn a_persistent_interruption_fails_and_leaves_no_tag() {
     let server = open().await;
     let cut = Cut::to(server.host()).await;
-    let registries = Registries::new(Settings {
-        retries: 1,
-        ..settings()
-    })
-    .expect("valid settings");
+    let registries =
+        Registries::new(Settings { retries: 1, ..settings() }).expect("valid settings");
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x.raw");
     let file = fs::File::create(&path).expect("a file");
     file.set_len(SIZE).expect("a sparse file");
     let known = hash(&path, &Progress::silent()).await.expect("read");
-    let artifact = Artifact {
-        known: Some(known),
-        ..artifact(&path)
-    };
+    let artifact = Artifact { known: Some(known), ..artifact(&path) };
     let to = tag(&cut.host(), "x/images:v1");
     cut.always_after_sending(3000);
     let error = registries

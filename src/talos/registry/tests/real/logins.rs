@@ -8,26 +8,17 @@ use registry::{Credentials, Error, Keychain, Outcome, Progress, Registries, Secr
 use crate::support::{Archive, settings, tag};
 
 fn as_user(password: &str) -> Credentials {
-    Credentials::Basic {
-        user: USER.to_owned(),
-        password: Secret::new(password),
-    }
+    Credentials::Basic { user: USER.to_owned(), password: Secret::new(password) }
 }
 
 fn client(host: &str, credentials: Credentials) -> Registries {
     let keychain = Keychain::anonymous().with(host, credentials);
-    let settings = Settings {
-        keychain,
-        ..settings()
-    };
+    let settings = Settings { keychain, ..settings() };
     Registries::new(settings).expect("valid settings")
 }
 
 async fn wanting(login: Login) -> RegistryServer {
-    let options = Options {
-        login,
-        ..Options::default()
-    };
+    let options = Options { login, ..Options::default() };
     RegistryServer::start(options).await
 }
 
@@ -73,10 +64,7 @@ async fn exchanges_an_identity_token() {
     let to = tag(server.host(), "x/installer:v1");
     let identity = Credentials::Identity(Secret::new(IDENTITY));
     let registries = client(server.host(), identity);
-    registries
-        .push(&image, &to, false, &Progress::silent())
-        .await
-        .expect("authenticated");
+    registries.push(&image, &to, false, &Progress::silent()).await.expect("authenticated");
     assert_eq!(server.tokens_given(), 1, "one token for all of it");
     let other = Credentials::Identity(Secret::new("another"));
     let error = client(server.host(), other).find(&to).await;
@@ -90,15 +78,9 @@ async fn reads_credentials_from_a_docker_configuration() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("config.json");
     let auth = "b3BzOmNvcnJlY3QgaG9yc2U6IGJhdHRlcnk=";
-    let text = format!(
-        r#"{{"auths": {{"{}": {{"auth": "{auth}"}}}}}}"#,
-        server.host()
-    );
+    let text = format!(r#"{{"auths": {{"{}": {{"auth": "{auth}"}}}}}}"#, server.host());
     fs::write(&path, text).expect("written");
-    let settings = Settings {
-        keychain: Keychain::file(&path),
-        ..settings()
-    };
+    let settings = Settings { keychain: Keychain::file(&path), ..settings() };
     let registries = Registries::new(settings).expect("valid settings");
     let to = tag(server.host(), "x/installer:v1");
     assert_eq!(registries.find(&to).await.expect("authenticated"), None);
@@ -106,10 +88,7 @@ async fn reads_credentials_from_a_docker_configuration() {
 
 #[tokio::test]
 async fn trusts_a_custom_ca() {
-    let options = Options {
-        has_tls: true,
-        ..Options::default()
-    };
+    let options = Options { has_tls: true, ..Options::default() };
     let server = RegistryServer::start(options).await;
     let to = tag(server.host(), "x/installer:v1");
     let error = Registries::new(settings())
@@ -120,15 +99,9 @@ async fn trusts_a_custom_ca() {
     assert!(!error.is_transient(), "{error}");
     assert!(error.hint().expect("a hint").contains("CA file"), "{error}");
     let ca_pem = server.ca_pem().expect("it speaks TLS").as_bytes().to_vec();
-    let trusting = Settings {
-        ca_pem: Some(ca_pem),
-        ..settings()
-    };
+    let trusting = Settings { ca_pem: Some(ca_pem), ..settings() };
     let registries = Registries::new(trusting).expect("valid settings");
     let archive = Archive::of("one");
     let image = archive.image().await;
-    registries
-        .push(&image, &to, false, &Progress::silent())
-        .await
-        .expect("the CA is trusted");
+    registries.push(&image, &to, false, &Progress::silent()).await.expect("the CA is trusted");
 }

@@ -37,9 +37,7 @@ pub(crate) struct Archive {
 
 impl Archive {
     pub(crate) fn of(text: &str) -> Self {
-        let this = Self {
-            directory: tempfile::tempdir().expect("a directory"),
-        };
+        let this = Self { directory: tempfile::tempdir().expect("a directory") };
         docker_archive(&this.path(), "amd64", &layers(text));
         this
     }

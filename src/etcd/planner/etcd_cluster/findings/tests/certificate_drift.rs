@@ -21,7 +21,11 @@ fn reports_a_failing_renewal_within_hours() {
         sentences(&desired, &facts)
     };
     assert_eq!(reported(1), Vec::<String>::new());
-    expect!["node 2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&reported(2).join("\n"));
+    expect![
+        "node 2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: \
+         https://10.0.1.10:9000: connection refused"
+    ]
+    .assert_eq(&reported(2).join("\n"));
 }
 
 #[test]
@@ -30,13 +34,8 @@ fn reissues_all_expired_certificates_in_one_apply() {
     let mut facts = observed(&desired);
     for node in ["1", "2", "3"] {
         let host = host_mut(&mut facts, node);
-        host.now_ms = host
-            .certificates
-            .values()
-            .map(|fact| fact.not_after_ms)
-            .max()
-            .expect("some")
-            + 1;
+        host.now_ms =
+            host.certificates.values().map(|fact| fact.not_after_ms).max().expect("some") + 1;
         // Members reject each other.
         silence(&mut facts, node);
     }
@@ -85,23 +84,14 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
     // A root that is not known yet does not count as different.
     let mut unknown = desired.clone();
     unknown.issuer.fingerprint = None;
-    assert!(
-        !sentences(&unknown, &facts)
-            .iter()
-            .any(|line| line.contains("root"))
-    );
+    assert!(!sentences(&unknown, &facts).iter().any(|line| line.contains("root")));
 }
 
 #[test]
 fn finds_certificates() {
     let certificate = |change: fn(&mut crate::observation::facts::CertificateFact)| {
         move |observed: &mut Observed| {
-            change(
-                host_mut(observed, "2")
-                    .certificates
-                    .get_mut(PEER)
-                    .expect(PEER),
-            );
+            change(host_mut(observed, "2").certificates.get_mut(PEER).expect(PEER));
         }
     };
     check(
@@ -118,13 +108,15 @@ fn finds_certificates() {
     check(
         certificate(|fact| fact.key_matches = false),
         &expect![
-            "node 2 (10.0.1.12): peer certificate does not match its key /etc/etcd/ssl/etcd-k8s-2-peer.key"
+            "node 2 (10.0.1.12): peer certificate does not match its key \
+             /etc/etcd/ssl/etcd-k8s-2-peer.key"
         ],
     );
     check(
         certificate(|fact| fact.key_mode = 0o640),
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, expected 0400 and etcd"
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, \
+             expected 0400 and etcd"
         ],
     );
     let root = |fact: &mut crate::observation::facts::CertificateFact| {
@@ -133,13 +125,15 @@ fn finds_certificates() {
     check(
         certificate(root),
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, expected 0400 and etcd"
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, \
+             expected 0400 and etcd"
         ],
     );
     check(
         certificate(|fact| fact.key_mode = 0),
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, expected 0400 and etcd"
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, \
+             expected 0400 and etcd"
         ],
     );
     let external_ca = |fact: &mut crate::observation::facts::CertificateFact| {
@@ -152,7 +146,8 @@ fn finds_certificates() {
     check(
         certificate(|fact| fact.mode = 0),
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, expected 0644 and etcd"
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, \
+             expected 0644 and etcd"
         ],
     );
     let owned =
@@ -160,7 +155,8 @@ fn finds_certificates() {
     check(
         certificate(owned),
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, expected 0644 and etcd"
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, \
+             expected 0644 and etcd"
         ],
     );
     // One day after two thirds of the two-year lifetime. A minute earlier, it is not drift yet.
@@ -186,7 +182,8 @@ fn finds_certificates() {
     check(
         certificate(early),
         &expect![
-            "node 2 (10.0.1.12): the peer certificate is not valid yet according to this host's clock"
+            "node 2 (10.0.1.12): the peer certificate is not valid yet according to this host's \
+             clock"
         ],
     );
 }
@@ -196,7 +193,11 @@ fn reissues_a_peer_certificate_that_lacks_a_source_address() {
     let desired = desired(3);
     let mut facts = observed(&desired);
     host_mut(&mut facts, "2").sources = vec!["10.0.1.12".to_owned(), "10.9.9.2".to_owned()];
-    expect!["node 2 (10.0.1.12): the host connects to other members from 10.9.9.2, which they reject: its peer certificate is for 10.0.1.12"].assert_eq(&sentences(&desired, &facts).join("\n"));
+    expect![
+        "node 2 (10.0.1.12): the host connects to other members from 10.9.9.2, which they reject: \
+         its peer certificate is for 10.0.1.12"
+    ]
+    .assert_eq(&sentences(&desired, &facts).join("\n"));
     expect![[r#"
         issue the peer certificate of node 2
     "#]]

@@ -11,7 +11,8 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         |observed| file_mut(observed, "2", &binary).mode = 0,
         &expect![
-            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root"
+            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected \
+             0755 and root"
         ],
     );
     check(
@@ -51,9 +52,7 @@ fn finds_inaccessible_binaries_and_directories() {
     );
     // Facts from older releases do not include directories.
     let older = |observed: &mut Observed| {
-        let directories = names::DIRECTORIES
-            .map(|(path, _)| path.to_owned())
-            .into_iter();
+        let directories = names::DIRECTORIES.map(|(path, _)| path.to_owned()).into_iter();
         let host = host_mut(observed, "2");
         for path in directories.chain(names::binary_directories(&desired(3).spec.version)) {
             assert!(host.files.remove(&path).is_some(), "{path}");
@@ -64,7 +63,8 @@ fn finds_inaccessible_binaries_and_directories() {
 
 #[test]
 fn records_each_cluster_that_uses_a_binary() {
-    // The binaries were installed for another cluster. Without a ledger entry, they would be removed with it.
+    // The binaries were installed for another cluster. Without a ledger entry, they would be
+    // removed with it.
     let desired = desired(3);
     let mut facts = observed(&desired);
     for file in host_mut(&mut facts, "2").files.values_mut() {
@@ -93,17 +93,15 @@ fn finds_missing_host_prerequisites() {
     let edited = |observed: &mut Observed| {
         "other".clone_into(&mut file_mut(observed, "2", "/etc/etcd/issuers/main.json").sha256);
     };
-    check(
-        edited,
-        &expect!["node 2 (10.0.1.12): /etc/etcd/issuers/main.json was edited"],
-    );
+    check(edited, &expect!["node 2 (10.0.1.12): /etc/etcd/issuers/main.json was edited"]);
     let opened = |observed: &mut Observed| {
         file_mut(observed, "2", "/var/lib/etcd/etcd-k8s-2").mode = 0o755;
     };
     check(
         opened,
         &expect![
-            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, expected 0700 and etcd"
+            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, expected \
+             0700 and etcd"
         ],
     );
     let closed = |observed: &mut Observed| {
@@ -120,7 +118,8 @@ fn finds_missing_host_prerequisites() {
     check(
         |observed| host_mut(observed, "2").timer_helper = Some(false),
         &expect![
-            "node 2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"
+            "node 2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is \
+             missing or does not start"
         ],
     );
     let directory = |observed: &mut Observed| {
@@ -187,7 +186,8 @@ fn the_shared_data_directory_must_be_owned_by_root() {
     check(
         older,
         &expect![
-            "node 2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, expected 0711 and root"
+            "node 2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, expected 0711 and \
+             root"
         ],
     );
 }

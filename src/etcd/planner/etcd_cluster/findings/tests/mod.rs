@@ -74,12 +74,8 @@ fn drift_sentences_do_not_change_over_time() {
     for node in ["1", "2", "3"] {
         let host = host_mut(&mut other, node);
         host.now_ms += 3_600_000;
-        host.files
-            .values_mut()
-            .for_each(|file| file.modified_ms += 60_000);
-        host.units
-            .values_mut()
-            .for_each(|unit| unit.active_since_ms += 1);
+        host.files.values_mut().for_each(|file| file.modified_ms += 60_000);
+        host.units.values_mut().for_each(|unit| unit.active_since_ms += 1);
     }
     let drift = sentences(&desired, &one);
     assert!(!drift.is_empty());
@@ -100,41 +96,27 @@ fn an_unreachable_host_is_not_drift() {
 #[test]
 fn finds_edits_and_names_the_options() {
     let options = |observed: &mut Observed| {
-        edit(
-            observed,
-            "2",
-            CONFIGURATION,
-            "heartbeat-interval: 250",
-            "heartbeat-interval: 500",
-        );
+        edit(observed, "2", CONFIGURATION, "heartbeat-interval: 250", "heartbeat-interval: 500");
         edit(observed, "2", CONFIGURATION, "pre-vote: true\n", "");
-        edit(
-            observed,
-            "2",
-            CONFIGURATION,
-            "logger: zap",
-            "logger: zap\ndebug: true",
-        );
+        edit(observed, "2", CONFIGURATION, "logger: zap", "logger: zap\ndebug: true");
     };
     check(
         options,
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, expected to be unset, heartbeat-interval is 500, expected 250, pre-vote is missing, expected true"
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, \
+             expected to be unset, heartbeat-interval is 500, expected 250, pre-vote is missing, \
+             expected true"
         ],
     );
     let block = |observed: &mut Observed| {
-        edit(
-            observed,
-            "2",
-            CONFIGURATION,
-            "  client-cert-auth: true",
-            "  client-cert-auth: false",
-        );
+        edit(observed, "2", CONFIGURATION, "  client-cert-auth: true", "  client-cert-auth: false");
     };
     check(
         block,
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, expected true, peer-transport-security.client-cert-auth is false, expected true"
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: \
+             client-transport-security.client-cert-auth is false, expected true, \
+             peer-transport-security.client-cert-auth is false, expected true"
         ],
     );
     let comment = |observed: &mut Observed| {
@@ -155,7 +137,8 @@ fn finds_edits_and_names_the_options() {
     check(
         binary,
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no longer a text file"
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no longer a \
+             text file"
         ],
     );
     check(
@@ -165,7 +148,8 @@ fn finds_edits_and_names_the_options() {
     check(
         |observed| file_mut(observed, "2", CONFIGURATION).mode = 0o600,
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, expected 0640 and root"
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, \
+             expected 0640 and root"
         ],
     );
     check(
@@ -193,10 +177,7 @@ fn finds_units() {
     let disabled = |observed: &mut Observed| {
         "disabled".clone_into(&mut unit_mut(observed, "2").unit_file_state);
     };
-    check(
-        disabled,
-        &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is disabled"],
-    );
+    check(disabled, &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is disabled"]);
     let timer = |observed: &mut Observed| {
         let units = &mut host_mut(observed, "2").units;
         let timer = units.get_mut("step-renew-k8s-peer.timer").expect("a timer");
@@ -221,33 +202,28 @@ fn finds_members_that_do_not_participate() {
         stop(observed, "2");
         unlist(observed, "2");
     };
-    check(
-        absent,
-        &expect!["node 2 (10.0.1.12): etcd-k8s-2 is not in the member list"],
-    );
+    check(absent, &expect!["node 2 (10.0.1.12): etcd-k8s-2 is not in the member list"]);
     let learner = |observed: &mut Observed| {
         relist(observed, |members| members[1].is_learner = true);
     };
-    check(
-        learner,
-        &expect!["node 2 (10.0.1.12): etcd-k8s-2 is a learner and does not vote"],
-    );
+    check(learner, &expect!["node 2 (10.0.1.12): etcd-k8s-2 is a learner and does not vote"]);
     check(
         |observed| lose_data(&desired(3), observed, "2"),
         &expect![
-            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"
+            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not \
+             mounted, or the data is lost"
         ],
     );
     let joining = |observed: &mut Observed| {
         let host = host_mut(observed, "2");
         let file = host.files[CONFIGURATION].clone();
-        host.files
-            .insert("/etc/etcd/etcd-k8s-2-joins".to_owned(), file);
+        host.files.insert("/etc/etcd/etcd-k8s-2-joins".to_owned(), file);
     };
     check(
         joining,
         &expect![
-            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without its data"
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without \
+             its data"
         ],
     );
 }
@@ -304,9 +280,7 @@ fn a_unit_from_an_older_release_is_not_rewritten() {
     let mut facts = observed(&desired);
     rewrite(&mut facts, "2", UNIT, |text| {
         let lines = text.split_inclusive('\n');
-        lines
-            .filter(|line| !line.starts_with("UnsetEnvironment="))
-            .collect()
+        lines.filter(|line| !line.starts_with("UnsetEnvironment=")).collect()
     });
     let plan = crate::etcd_cluster::plan(&desired, &facts);
     assert_eq!(plan, crate::etcd_cluster::Plan::default());
@@ -360,10 +334,7 @@ fn closes_only_its_own_journal() {
         findings.has(&key("1"), Remedy::Claim)
     };
     assert!(!claims(&facts));
-    let journal = |id: &str| JournalFact {
-        id: id.to_owned(),
-        ..JournalFact::default()
-    };
+    let journal = |id: &str| JournalFact { id: id.to_owned(), ..JournalFact::default() };
     host_mut(&mut facts, "1").journal = Some(journal("another"));
     assert!(!claims(&facts));
     host_mut(&mut facts, "1").journal = Some(journal(&desired.id));
@@ -379,14 +350,10 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     files.insert(vendor, crate::observation::facts::FileFact::default());
     assert_eq!(
         sentences(&desired, &facts),
-        [
-            "node 2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
-        ]
+        ["node 2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd \
+          accessible after a reboot, is missing"]
     );
-    assert_eq!(
-        planned(&desired, &facts),
-        "install the tmpfiles.d rule on the host of node 2\n"
-    );
+    assert_eq!(planned(&desired, &facts), "install the tmpfiles.d rule on the host of node 2\n");
 }
 
 #[test]

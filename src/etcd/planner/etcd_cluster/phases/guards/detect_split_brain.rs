@@ -1,4 +1,5 @@
-//! Stops a plan if members disagree or are partitioned, and only an operator can decide how to recover.
+//! Stops a plan if members disagree or are partitioned, and only an operator can decide how to
+//! recover.
 
 use crate::etcd_cluster::{
     blocker::Blocker,
@@ -18,8 +19,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     plan.stop_if(blocker)
 }
 
-/// Checks the facts that a client of the former CA observes. The phase table cannot, because before a full restart it
-/// sees no member. A restore replaces the data of all sides, so a split brain does not block it.
+/// Checks the facts that a client of the former CA observes. The phase table cannot, because before
+/// a full restart it sees no member. A restore replaces the data of all sides, so a split brain
+/// does not block it.
 pub(crate) fn before_full_restart(state: &ClusterState<'_>) -> Option<Blocker> {
     if state.desired.has_new_restore() && state.desired.restore_trigger().is_some() {
         return None;

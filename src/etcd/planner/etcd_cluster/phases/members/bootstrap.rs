@@ -18,8 +18,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// Blocks a creation if a host cannot reach the CA. Otherwise the closed port would go unnoticed until the first
-/// certificate expires.
+/// Blocks a creation if a host cannot reach the CA. Otherwise the closed port would go unnoticed
+/// until the first certificate expires.
 pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let starts = plan.findings().nodes_with(Remedy::Start).next().is_some();
     if !starts && !state.desired.migration.joins() {

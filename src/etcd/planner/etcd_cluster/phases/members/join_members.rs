@@ -1,7 +1,8 @@
 //! Joins nodes that are not in the member list, are still learners, or have lost their data.
 //!
-//! Nodes join one at a time, and an unfinished join is completed first. etcd allows one learner, and starts it only if
-//! the member list and its configuration name the same members (`ValidateClusterAndAssignIDs`).
+//! Nodes join one at a time, and an unfinished join is completed first. etcd allows one learner,
+//! and starts it only if the member list and its configuration name the same members
+//! (`ValidateClusterAndAssignIDs`).
 
 use formats::member::parse;
 
@@ -57,8 +58,8 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
             Need::FinishJoin(member.id)
         }
         Standing::Voter(member) => Need::Replace(member.id),
-        // A member has a name in the list once it has started. Restarting it without its data would lose entries that
-        // it has acknowledged.
+        // A member has a name in the list once it has started. Restarting it without its data would
+        // lose entries that it has acknowledged.
         Standing::Learner(member)
             if (!has_wal && !member.name.is_empty()) || has_moved(state, key, member) =>
         {
@@ -68,15 +69,16 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
     }
 }
 
-/// Whether a learner started to join with a different peer URL or different disks than the node has now.
+/// Whether a learner started to join with a different peer URL or different disks than the node has
+/// now.
 fn has_moved(state: &ClusterState<'_>, key: &NodeKey, member: &MemberFact) -> bool {
     let url = state.desired.peer_url(&state.desired.nodes[key]);
     member.is_learner && (!member.peer_urls.contains(&url) || state.is_on_other_disks(key))
 }
 
-/// Nodes whose data appears to be lost. Hosts are not observed atomically: a member that was starting when its host was
-/// observed may already have a name in the list that another member returns. A second observation settles whether it
-/// has data.
+/// Nodes whose data appears to be lost. Hosts are not observed atomically: a member that was
+/// starting when its host was observed may already have a name in the list that another member
+/// returns. A second observation settles whether it has data.
 pub fn without_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let is_lost = |key: &&NodeKey| {
         let needs = state.host(key).map(|_| need(state, key));
@@ -85,8 +87,8 @@ pub fn without_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     state.nodes().filter(is_lost).collect()
 }
 
-/// Whether a host has nothing of its node, and no quorum can confirm that it may join. An interrupted destroy leaves
-/// such hosts, and installing there would not help.
+/// Whether a host has nothing of its node, and no quorum can confirm that it may join. An
+/// interrupted destroy leaves such hosts, and installing there would not help.
 pub(crate) fn is_empty_without_quorum(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let host = state.host(key).filter(|host| host.owner.is_none());
     host.is_some() && need(state, key) == Need::Unknown
@@ -153,20 +155,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                     Blocker::DataLostWithoutQuorum { node }
                 });
             }
-            (Need::FinishJoin(member_id), _) => plan.push(Step::PromoteLearner {
-                node: key.clone(),
-                member_id,
-            }),
+            (Need::FinishJoin(member_id), _) => {
+                plan.push(Step::PromoteLearner { node: key.clone(), member_id })
+            }
             (Need::Promote(member_id), _) => {
                 if !state.is_up(key) || has_stale_initial_cluster(state, key, host) {
-                    plan.push(Step::StartMembers {
-                        nodes: vec![key.clone()],
-                    });
+                    plan.push(Step::StartMembers { nodes: vec![key.clone()] });
                 }
-                plan.push(Step::PromoteLearner {
-                    node: key.clone(),
-                    member_id,
-                });
+                plan.push(Step::PromoteLearner { node: key.clone(), member_id });
             }
             (Need::ReplaceLearner(_) | Need::Add | Need::Replace(_), Some(obstacle)) => {
                 plan.block(Blocker::CannotJoin {
@@ -193,8 +189,8 @@ pub(crate) fn first_lost(state: &ClusterState<'_>, findings: &Findings<'_>) -> O
     remove_lost_member(state, &nodes)
 }
 
-/// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum. The dead member then
-/// no longer counts towards the quorum size.
+/// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum.
+/// The dead member then no longer counts towards the quorum size.
 pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Option<Step> {
     let is_allowed = denied(state).is_none() && resolution::obstacle(state).is_none();
     nodes.iter().filter(|_| is_allowed).find_map(|key| {
@@ -204,16 +200,13 @@ pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -
         };
         may_leave(state, key, member_id).ok()?;
         let node = (*key).clone();
-        Some(Step::RemoveMember {
-            node,
-            member_id,
-            why: Removal::Lost,
-        })
+        Some(Step::RemoveMember { node, member_id, why: Removal::Lost })
     })
 }
 
-/// The steps that remove a new node's learner after a failed change. The node is not in the state, so if the
-/// configuration is reverted, its learner would be an unmanaged member that blocks all other joins.
+/// The steps that remove a new node's learner after a failed change. The node is not in the state,
+/// so if the configuration is reverted, its learner would be an unmanaged member that blocks all
+/// other joins.
 pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<[Step; 2]> {
     let Standing::Learner(member) = state.standing(key) else {
         return None;
@@ -221,16 +214,13 @@ pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<
     may_leave(state, key, member.id).ok()?;
     let (node, member_id) = (key.clone(), member.id);
     Some([
-        Step::RemoveMember {
-            node: node.clone(),
-            member_id,
-            why: Removal::Lost,
-        },
+        Step::RemoveMember { node: node.clone(), member_id, why: Removal::Lost },
         Step::StopMember { node },
     ])
 }
 
-/// Whether an unstarted learner's `initial-cluster` differs from the member list, which changed after it was written.
+/// Whether an unstarted learner's `initial-cluster` differs from the member list, which changed
+/// after it was written.
 fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &HostFacts) -> bool {
     let path = state.desired.configuration_path(key);
     let content = host.files.get(&path).and_then(|file| file.content.clone());
@@ -264,10 +254,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
         state.host(key).is_none() && matches!(state.standing(key), Standing::Learner(_))
     };
     let other = state.nodes().find(is_joining)?;
-    Some(Obstacle::UnobservedLearner(Location::of(
-        state.desired,
-        other,
-    )))
+    Some(Obstacle::UnobservedLearner(Location::of(state.desired, other)))
 }
 
 /// The steps that add a learner, after clearing any old process and data.
@@ -276,7 +263,8 @@ pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
     plan.extend(join(key));
 }
 
-/// Stops a member that is not in the member list and moves its data aside, unless an earlier phase has planned that.
+/// Stops a member that is not in the member list and moves its data aside, unless an earlier phase
+/// has planned that.
 pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
     if plan.state().is_up(key) {
@@ -284,10 +272,7 @@ pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &m
     }
     let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);
     if disks_on(desired, host) != desired.disks {
-        plan.push_once(Step::ChangeDisks {
-            node: node(),
-            to: desired.disks.to_string(),
-        });
+        plan.push_once(Step::ChangeDisks { node: node(), to: desired.disks.to_string() });
     } else if desired.paths(key).directories().iter().any(is_populated) {
         plan.push_once(Step::SetDataAside { node: node() });
     }
@@ -298,18 +283,13 @@ pub(crate) fn join(key: &NodeKey) -> [Step; 3] {
     let node = || key.clone();
     [
         Step::AddLearner { node: node() },
-        Step::StartMembers {
-            nodes: vec![node()],
-        },
-        Step::PromoteLearner {
-            node: node(),
-            member_id: 0,
-        },
+        Step::StartMembers { nodes: vec![node()] },
+        Step::PromoteLearner { node: node(), member_id: 0 },
     ]
 }
 
-/// Replaces a member whose data is lost. It needs a new ID, because the old one has acknowledged entries that it no
-/// longer has.
+/// Replaces a member whose data is lost. It needs a new ID, because the old one has acknowledged
+/// entries that it no longer has.
 fn replace(
     state: &ClusterState<'_>,
     key: &NodeKey,
@@ -318,26 +298,17 @@ fn replace(
     plan: &mut Draft<'_>,
 ) {
     if let Err(reason) = may_disrupt(plan.state(), key) {
-        plan.block(Blocker::UnsafeReplacement {
-            node: Location::of(state.desired, key),
-            reason,
-        });
+        plan.block(Blocker::UnsafeReplacement { node: Location::of(state.desired, key), reason });
         return;
     }
     let mut others = state.nodes().filter(|other| *other != key);
     let has_old_member = state.serving_old_members().next().is_some();
     if !has_old_member && !others.any(|other| state.is_healthy(other)) {
-        plan.block(Blocker::LastCopyInMemory {
-            node: Location::of(state.desired, key),
-        });
+        plan.block(Blocker::LastCopyInMemory { node: Location::of(state.desired, key) });
         return;
     }
     plan.extend(move_leader_first(state, key));
-    plan.push_once(Step::RemoveMember {
-        node: key.clone(),
-        member_id,
-        why: Removal::Lost,
-    });
+    plan.push_once(Step::RemoveMember { node: key.clone(), member_id, why: Removal::Lost });
     add(state.desired, key, host, plan);
 }
 

@@ -1,8 +1,8 @@
 //! Moves members to other data directories on their hosts.
 //!
-//! No file is copied. One at a time, each member is removed, its data is moved aside, and it rejoins on the new disks.
-//! There is therefore never a second copy with the same member ID that a start could pick up. The manifest records
-//! where the data is at each point.
+//! No file is copied. One at a time, each member is removed, its data is moved aside, and it
+//! rejoins on the new disks. There is therefore never a second copy with the same member ID that a
+//! start could pick up. The manifest records where the data is at each point.
 
 use crate::{
     etcd_cluster::{
@@ -29,7 +29,8 @@ use crate::{
 /// The smallest cluster that keeps two copies of the data while one member is removed.
 pub(crate) const MIN_MEMBERS_TO_MOVE: usize = 3;
 
-/// Adds the steps for voters whose data is in other directories: first one that is down, the leader last.
+/// Adds the steps for voters whose data is in other directories: first one that is down, the leader
+/// last.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut nodes: Vec<&NodeKey> = plan
         .findings()
@@ -41,10 +42,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let member_id = match may_relocate(plan.state(), key) {
             Ok(member_id) => member_id,
             Err(why) => {
-                plan.block(Blocker::CannotMoveData {
-                    node: Location::of(state.desired, key),
-                    why,
-                });
+                plan.block(Blocker::CannotMoveData { node: Location::of(state.desired, key), why });
                 continue;
             }
         };
@@ -57,21 +55,20 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                 why: Removal::Relocated(tolerance(state.desired)),
             },
             Step::StopMember { node: node() },
-            Step::ChangeDisks {
-                node: node(),
-                to: state.desired.disks.to_string(),
-            },
+            Step::ChangeDisks { node: node(), to: state.desired.disks.to_string() },
         ]);
         plan.extend(join(key));
     }
 }
 
-/// Whether a stopped member moves without being started first. A full disk may be the reason for the move.
+/// Whether a stopped member moves without being started first. A full disk may be the reason for
+/// the move.
 pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     !state.is_healthy(key) && state.is_on_other_disks(key) && may_relocate(state, key).is_ok()
 }
 
-/// The ID of a member that may be removed. A move is not urgent, so all other members must be healthy.
+/// The ID of a member that may be removed. A move is not urgent, so all other members must be
+/// healthy.
 fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle> {
     if state.desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
         return Err(Obstacle::TooFewToMove(MIN_MEMBERS_TO_MOVE));
@@ -113,10 +110,7 @@ mod tests {
     use model::Problems;
 
     fn moved(members: usize) -> Desired {
-        let disks = Disks {
-            data: "/srv/data".to_owned(),
-            wal: Some("/srv/wal".to_owned()),
-        };
+        let disks = Disks { data: "/srv/data".to_owned(), wal: Some("/srv/wal".to_owned()) };
         desired(members).with(|next| next.disks = disks)
     }
 
@@ -156,9 +150,7 @@ mod tests {
         let plan = planned(&moved(3), &facts);
         assert!(
             plan.find("promote node 3").expect("it joins")
-                < plan
-                    .find("remove node 2 from the cluster to move")
-                    .expect("it moves"),
+                < plan.find("remove node 2 from the cluster to move").expect("it moves"),
             "{plan}"
         );
     }
@@ -180,10 +172,7 @@ mod tests {
         for path in cluster.paths(&key("2")).contents() {
             let mut facts = observed(&cluster);
             host_mut(&mut facts, "2").files.remove(&path);
-            assert!(
-                planned(&cluster, &facts).contains("of node 2, whose data is lost"),
-                "{path}"
-            );
+            assert!(planned(&cluster, &facts).contains("of node 2, whose data is lost"), "{path}");
         }
     }
 
@@ -191,16 +180,10 @@ mod tests {
     fn a_directory_of_another_user_and_a_single_member_are_refused() {
         let (mut facts, mut problems) = (observed(&desired(1)), Problems::default());
         let of_member = data_mut(&mut facts, "1").clone();
-        host_mut(&mut facts, "1")
-            .files
-            .insert("/srv/wal".to_owned(), of_member);
+        host_mut(&mut facts, "1").files.insert("/srv/wal".to_owned(), of_member);
         admit(&ClusterState::new(&moved(1), &facts), &mut problems);
         refuse(&desired(1), &moved(1), false, &mut problems);
-        let places: Vec<_> = problems
-            .0
-            .iter()
-            .map(|problem| problem.path.dotted())
-            .collect();
+        let places: Vec<_> = problems.0.iter().map(|problem| problem.path.dotted()).collect();
         assert_eq!(places, ["wal_dir", "data_dir"]);
     }
 
@@ -211,10 +194,7 @@ mod tests {
         let first = |facts: &Observed| {
             let plan = planned(&moved(3), facts);
             assert!(!plan.contains("blocked"), "{plan}");
-            plan.lines()
-                .find(|line| !line.starts_with("prepare"))
-                .expect("a step")
-                .to_owned()
+            plan.lines().find(|line| !line.starts_with("prepare")).expect("a step").to_owned()
         };
         assert!(first(&facts).starts_with("remove node 3 from the cluster to move"));
         stop(&mut facts, "2");

@@ -9,21 +9,19 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Moves leadership to a healthy member before the leader is disrupted. If that is not permitted, the stopping leader
-/// transfers it to any voter by itself (`TryLeadershipTransferOnShutdown`).
+/// Moves leadership to a healthy member before the leader is disrupted. If that is not permitted,
+/// the stopping leader transfers it to any voter by itself (`TryLeadershipTransferOnShutdown`).
 pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Option<Step> {
     if denied(state).is_some() {
         return None;
     }
     let mut others = state.nodes().filter(|other| *other != key);
     let to = others.find(|other| state.leads(key) && state.is_healthy(other))?;
-    Some(Step::MoveLeader {
-        node: key.clone(),
-        to: to.clone(),
-    })
+    Some(Step::MoveLeader { node: key.clone(), to: to.clone() })
 }
 
-/// Whether a member's shutdown may be cut short (ADR 38). A leader transfers leadership only at the end of its shutdown.
+/// Whether a member's shutdown may be cut short (ADR 38). A leader transfers leadership only at the
+/// end of its shutdown.
 pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
     let is_alone = observed.members().is_some_and(|members| members.len() == 1);
     tolerates_short_drain(observed, key) && (is_alone || !observed.leads(key))
@@ -31,8 +29,7 @@ pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
 
 /// Whether a member's shutdown may be cut short if it needs no successor.
 pub fn tolerates_short_drain(observed: &Observed, key: &NodeKey) -> bool {
-    let is_fragile = observed
-        .member(key)
-        .is_some_and(|etcd| !formats::member::survives_a_crash(&etcd.version));
+    let is_fragile =
+        observed.member(key).is_some_and(|etcd| !formats::member::survives_a_crash(&etcd.version));
     observed.is_healthy(key) && !is_fragile
 }

@@ -1,4 +1,5 @@
-//! Restores the quorum of members whose machines have lost the addresses in the member list (ADR 34).
+//! Restores the quorum of members whose machines have lost the addresses in the member list (ADR
+//! 34).
 
 use crate::{
     etcd_cluster::{
@@ -36,16 +37,10 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if stranded.is_empty() {
         return Flow::Continue;
     }
-    let with_data: Vec<NodeKey> = state
-        .nodes()
-        .filter(|key| state.has_data(key))
-        .cloned()
-        .collect();
+    let with_data: Vec<NodeKey> =
+        state.nodes().filter(|key| state.has_data(key)).cloned().collect();
     if !state.quorum().is_met_by(with_data.len()) {
-        let nodes = stranded
-            .iter()
-            .map(|key| Location::of(desired, key))
-            .collect();
+        let nodes = stranded.iter().map(|key| Location::of(desired, key)).collect();
         return plan.stop_if([Blocker::TooFewWithData {
             nodes,
             with_data: with_data.len(),
@@ -57,10 +52,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return Flow::Stop;
     }
 
-    let (mut proxied, mut others): (Vec<_>, Vec<_>) = with_data
-        .iter()
-        .cloned()
-        .partition(|key| stranded.contains(&key));
+    let (mut proxied, mut others): (Vec<_>, Vec<_>) =
+        with_data.iter().cloned().partition(|key| stranded.contains(&key));
     proxied.retain(|key| !(state.is_up(key) && has_proxy(state, key)));
     others.retain(|key| !state.is_up(key));
     plan.extend((!proxied.is_empty()).then_some(Step::Reconnect { nodes: proxied }));
@@ -70,11 +63,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     for key in stranded {
         let peer_url = desired.peer_url(&desired.nodes[key]);
         if peer_url != desired.change.former_places[key].peer_url {
-            plan.push(Step::UpdateMember {
-                node: key.clone(),
-                member_id: 0,
-                peer_url,
-            });
+            plan.push(Step::UpdateMember { node: key.clone(), member_id: 0, peer_url });
         }
         plan.request(key, Remedy::WriteAndRestart);
     }
@@ -84,9 +73,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 /// Updates the peer URLs that only a proxy can reach, before any member gives up its proxy.
 pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let proxied: Vec<&NodeKey> = state.nodes().filter(|key| has_proxy(state, key)).collect();
-    let lost = state
-        .nodes()
-        .filter(|key| has_lost_address(state, key) && outdated(state, key).is_some());
+    let lost =
+        state.nodes().filter(|key| has_lost_address(state, key) && outdated(state, key).is_some());
     for key in lost.filter(|_| !proxied.is_empty()) {
         if state.is_unavailable() {
             plan.push_once(Step::AwaitHealthy {

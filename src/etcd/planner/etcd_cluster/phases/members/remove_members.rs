@@ -1,7 +1,8 @@
-//! Removes former members, whose nodes were removed from the configuration or moved to another machine.
+//! Removes former members, whose nodes were removed from the configuration or moved to another
+//! machine.
 //!
-//! A dead member is removed before others join, because it counts towards the quorum size. A live member is removed
-//! afterwards, so that the fault tolerance never drops.
+//! A dead member is removed before others join, because it counts towards the quorum size. A live
+//! member is removed afterwards, so that the fault tolerance never drops.
 
 use formats::quorum::Quorum;
 
@@ -29,8 +30,8 @@ use crate::{
     release::version,
 };
 
-/// Records which former members were healthy at the refresh. Plan and apply both use this, so they agree on the order.
-/// Whether a removal is safe is checked again right before it.
+/// Records which former members were healthy at the refresh. Plan and apply both use this, so they
+/// agree on the order. Whether a removal is safe is checked again right before it.
 pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desired {
     for former in &mut desired.change.former {
         // A member that runs another version would hold back the joining ones.
@@ -39,10 +40,7 @@ pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desi
         });
         former.is_live = runs_it && known.is_healthy(&former.key);
     }
-    desired
-        .change
-        .former
-        .extend(added(&ClusterState::new(&desired, known)));
+    desired.change.former.extend(added(&ClusterState::new(&desired, known)));
     desired
 }
 
@@ -53,13 +51,11 @@ fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     state.nodes().filter(joins).collect()
 }
 
-/// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster does not grow.
+/// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster
+/// does not grow.
 pub(crate) fn growth(before: &Desired, state: &ClusterState<'_>) -> Option<String> {
     let (from, to) = (before.nodes.len(), state.desired.nodes.len());
-    let down = state
-        .nodes()
-        .filter(|key| state.is_unreachable(key))
-        .count();
+    let down = state.nodes().filter(|key| state.is_unreachable(key)).count();
     let tolerated = (from..=to).map(|voters| {
         let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
         format!("{failures} of {voters}")
@@ -92,8 +88,9 @@ pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     }
 }
 
-/// Moves the data of manually removed members aside before `removals` leave a minority of the nodes in the member list.
-/// A minority beside nodes with data could not be distinguished from a split brain.
+/// Moves the data of manually removed members aside before `removals` leave a minority of the nodes
+/// in the member list. A minority beside nodes with data could not be distinguished from a split
+/// brain.
 fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut Draft<'_>) {
     let remaining = state.quorum().voters().saturating_sub(removals);
     if removals == 0 || Quorum::of(state.desired.nodes.len()).is_met_by(remaining) {
@@ -115,8 +112,8 @@ fn in_order_of_removal<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a Former, &'a 
     if !joiners(state).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }
-    // Learners come first, then dead members, which count towards the quorum size. A plan does not observe the former
-    // host of a moving node, so such a node keeps its position.
+    // Learners come first, then dead members, which count towards the quorum size. A plan does not
+    // observe the former host of a moving node, so such a node keeps its position.
     listed.sort_by_key(|(former, member)| {
         let is_electing = |host: &HostFacts| host.leaderless_remote_voters.contains(&member.id);
         let is_late = healthy.contains(&member.id)
@@ -133,10 +130,7 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     if let Some((former, member)) = listed.first()
         && let Err(reason) = may_leave(state, &former.key, member.id)
     {
-        return Err(Blocker::UnsafeRemoval {
-            node: Location::of_former(former),
-            reason,
-        });
+        return Err(Blocker::UnsafeRemoval { node: Location::of_former(former), reason });
     }
     Ok(retirements(&listed, state.quorum().voters()))
 }
@@ -175,18 +169,15 @@ fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
     steps.collect()
 }
 
-/// Blocks removals while the member list is unknown. A former member may still be a voter, and uninstalling it before
-/// it has left the list would lose a vote.
+/// Blocks removals while the member list is unknown. A former member may still be a voter, and
+/// uninstalling it before it has left the list would lose a vote.
 fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
     let former = state.desired.change.former.first()?;
     if state.members().is_some() {
         return None;
     }
     let reason = check_member_list_known(state).err()?;
-    Some(Blocker::UnsafeRemoval {
-        node: Location::of_former(former),
-        reason,
-    })
+    Some(Blocker::UnsafeRemoval { node: Location::of_former(former), reason })
 }
 
 #[cfg(test)]
@@ -220,9 +211,7 @@ mod tests {
         change(&mut configured);
         configured.change.former = former_members(&before, &configured);
         let mut facts = observed(&before);
-        facts
-            .hosts
-            .retain(|key, _| configured.nodes.contains_key(key));
+        facts.hosts.retain(|key, _| configured.nodes.contains_key(key));
         for key in joining(&before, &configured).nodes.keys() {
             let bare = Fact::Known(HostFacts::default());
             facts.hosts.insert(key.clone(), bare);
@@ -250,18 +239,15 @@ mod tests {
         });
         assert_eq!(
             steps(&desired, &observed),
-            [
-                "add node 4 as a learner",
-                "start node 4",
-                "promote node 4 when it has caught up"
-            ]
+            ["add node 4 as a learner", "start node 4", "promote node 4 when it has caught up"]
         );
     }
 
     #[test]
     fn a_node_is_removed_only_while_the_others_are_a_quorum() {
         let (desired, mut observed) = changed(|desired| drop(desired.nodes.remove(&key("3"))));
-        let leaves = "remove node 3 (10.0.1.13) from the cluster, which then has 2 members and tolerates no failure";
+        let leaves = "remove node 3 (10.0.1.13) from the cluster, which then has 2 members and \
+                      tolerates no failure";
         assert_eq!(steps(&desired, &observed), [leaves]);
         silence(&mut observed, "2");
         let blocked = plan(&desired, &observed).blocked;
@@ -271,16 +257,15 @@ mod tests {
                 .starts_with("node 3 (10.0.1.13) cannot be removed: the cluster would lose quorum"),
             "{blocked:?}"
         );
-        // When shrinking to one member, the other leaving member must be healthy, or quorum is briefly lost.
+        // When shrinking to one member, the other leaving member must be healthy, or quorum is
+        // briefly lost.
         let (desired, mut observed) = changed(|desired| {
             desired.nodes.remove(&key("2"));
             desired.nodes.remove(&key("3"));
         });
         assert_eq!(steps(&desired, &observed), [""; 0]);
         let third = crate::etcd_cluster::fixture::id(&key("3"));
-        host_mut(&mut observed, "1")
-            .healthy_remote_voters
-            .insert(third);
+        host_mut(&mut observed, "1").healthy_remote_voters.insert(third);
         assert_eq!(steps(&desired, &observed).len(), 2);
     }
 
@@ -288,10 +273,7 @@ mod tests {
     fn no_member_is_removed_while_the_member_list_is_unknown() {
         let (desired, mut observed) = changed(|desired| drop(desired.nodes.remove(&key("3"))));
         for node in ["1", "2"] {
-            let etcd = host_mut(&mut observed, node)
-                .etcd
-                .as_mut()
-                .expect("a member");
+            let etcd = host_mut(&mut observed, node).etcd.as_mut().expect("a member");
             etcd.members.clear();
             etcd.error = "permission denied".to_owned();
         }
@@ -306,9 +288,7 @@ mod tests {
         let (desired, mut observed) =
             changed_of(5, |desired| drop(desired.nodes.remove(&key("1"))));
         let first = crate::etcd_cluster::fixture::id(&key("1"));
-        host_mut(&mut observed, "2")
-            .healthy_remote_voters
-            .insert(first);
+        host_mut(&mut observed, "2").healthy_remote_voters.insert(first);
         for node in ["3", "4"] {
             lose_data(&desired, &mut observed, node);
         }
@@ -332,17 +312,10 @@ mod tests {
             desired.nodes.insert(key("2"), node);
         });
         let steps = steps(&desired, &observed);
-        assert!(
-            steps[0].starts_with("remove node 2 (10.0.1.12) from the cluster"),
-            "{steps:?}"
-        );
+        assert!(steps[0].starts_with("remove node 2 (10.0.1.12) from the cluster"), "{steps:?}");
         assert_eq!(
             steps[1..],
-            [
-                "add node 2 as a learner",
-                "start node 2",
-                "promote node 2 when it has caught up"
-            ]
+            ["add node 2 as a learner", "start node 2", "promote node 2 when it has caught up"]
         );
     }
 
@@ -360,9 +333,7 @@ mod tests {
         let exchange = |configured: &mut Desired, nodes: &[&str]| {
             let others = read(&config(9)).spec.nodes;
             for (node, other) in nodes.iter().zip(["7", "8", "9"]) {
-                configured
-                    .nodes
-                    .insert(key(node), others[&key(other)].clone());
+                configured.nodes.insert(key(node), others[&key(other)].clone());
             }
         };
         assert_eq!(check(&|configured| exchange(configured, &["2"])), None);
@@ -389,10 +360,7 @@ mod tests {
             named(configured);
             configured.client_port += 1;
         });
-        assert_eq!(
-            and_more.as_deref(),
-            Some("Moving several members requires a separate apply")
-        );
+        assert_eq!(and_more.as_deref(), Some("Moving several members requires a separate apply"));
         let restored = check(&|configured| {
             configured.nodes.remove(&key("3"));
             configured.restore = Some(Restore {
@@ -401,19 +369,13 @@ mod tests {
                 ..Restore::default()
             });
         });
-        assert_eq!(
-            restored.as_deref(),
-            Some("Members cannot be removed during a restore")
-        );
+        assert_eq!(restored.as_deref(), Some("Members cannot be removed during a restore"));
         let renamed = check(&|configured| {
             let node = configured.nodes.remove(&key("3")).expect("a node");
             configured.nodes.insert(key("4"), node);
         });
         assert_eq!(renamed.as_deref(), Some("Node \"3\" cannot be renamed"));
-        assert_eq!(
-            check(&|configured| drop(configured.nodes.remove(&key("2")))),
-            None
-        );
+        assert_eq!(check(&|configured| drop(configured.nodes.remove(&key("2")))), None);
     }
 
     #[test]
@@ -422,9 +384,7 @@ mod tests {
             let node = fourth(configured);
             configured.nodes.insert(key("2"), node);
         });
-        observed
-            .hosts
-            .insert(key("2"), Fact::Unknown("timed out".to_owned()));
+        observed.hosts.insert(key("2"), Fact::Unknown("timed out".to_owned()));
         let view = View {
             before: Some(desired(3)),
             joining: [key("2")].into(),
@@ -432,10 +392,7 @@ mod tests {
         };
         let problems = Desired::check(Stage::Change, &view);
         assert!(problems.has_errors());
-        assert_eq!(
-            problems.0[0].summary,
-            "The new host of node 2 (10.0.1.14) is unreachable"
-        );
+        assert_eq!(problems.0[0].summary, "The new host of node 2 (10.0.1.14) is unreachable");
     }
 
     #[test]
@@ -443,9 +400,7 @@ mod tests {
         let (desired, mut observed) =
             changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
         let second = crate::etcd_cluster::fixture::id(&key("2"));
-        host_mut(&mut observed, "1")
-            .healthy_remote_voters
-            .insert(second);
+        host_mut(&mut observed, "1").healthy_remote_voters.insert(second);
         let steps = steps(&desired, &observed);
         assert!(
             steps[0].starts_with("remove node 3") && steps[1].starts_with("remove node 2"),
@@ -457,18 +412,13 @@ mod tests {
     fn a_dead_member_leaves_before_one_that_is_in_an_election() {
         let (desired, mut observed) =
             changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
-        let (second, host) = (
-            crate::etcd_cluster::fixture::id(&key("2")),
-            host_mut(&mut observed, "1"),
-        );
+        let (second, host) =
+            (crate::etcd_cluster::fixture::id(&key("2")), host_mut(&mut observed, "1"));
         host.leaderless_remote_voters.insert(second);
         let state = ClusterState::new(&desired, &observed);
         let listed = in_order_of_removal(&state);
         assert_eq!(
-            listed
-                .iter()
-                .map(|(former, _)| former.key.as_str())
-                .collect::<Vec<_>>(),
+            listed.iter().map(|(former, _)| former.key.as_str()).collect::<Vec<_>>(),
             ["3", "2"]
         );
     }
@@ -483,10 +433,7 @@ mod tests {
 
     #[test]
     fn announces_that_a_scale_up_passes_through_two_voters() {
-        let view = View {
-            before: Some(desired(1)),
-            ..View::of(desired(3), observed(&desired(1)))
-        };
+        let view = View { before: Some(desired(1)), ..View::of(desired(3), observed(&desired(1))) };
         let steps = Desired::outlook(&view).steps;
         let first_join = steps.iter().position(|step| step.ends_with("as a learner"));
         assert_eq!(
@@ -512,9 +459,7 @@ mod tests {
                  tolerates 1 failure"
             ]
         );
-        facts
-            .hosts
-            .insert(key("2"), Fact::Unknown("no route".to_owned()));
+        facts.hosts.insert(key("2"), Fact::Unknown("no route".to_owned()));
         let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
         assert_eq!(
@@ -542,10 +487,7 @@ mod tests {
         });
         lose_data(&desired, &mut observed, "3");
         let steps = steps(&desired, &observed);
-        assert!(
-            steps[0].ends_with("of node 3, whose data is lost"),
-            "{steps:?}"
-        );
+        assert!(steps[0].ends_with("of node 3, whose data is lost"), "{steps:?}");
     }
 
     #[test]

@@ -20,21 +20,18 @@ use crate::{
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
-    let (restarting, unhealthy): (Vec<&NodeKey>, Vec<&NodeKey>) = findings
-        .nodes_with(Remedy::Await)
-        .partition(|key| findings.needs_restart(key));
+    let (restarting, unhealthy): (Vec<&NodeKey>, Vec<&NodeKey>) =
+        findings.nodes_with(Remedy::Await).partition(|key| findings.needs_restart(key));
     let mut waiting: Vec<NodeKey> = unhealthy.into_iter().chain(&down).cloned().collect();
     let behind = left_behind(state, &restarting);
     for key in restarting.into_iter().filter(|key| !behind.contains(key)) {
         // A member that needs a restart may never respond until then.
-        let later = state.after(&Step::AwaitHealthy {
-            nodes: waiting.clone(),
-        });
+        let later = state.after(&Step::AwaitHealthy { nodes: waiting.clone() });
         match may_disrupt(&later, key) {
             Ok(()) => {}
-            Err(Unsafe::NoQuorum {
-                healthy, needed, ..
-            }) if healthy + 1 == needed && rejects_own_client(state, key) => {
+            Err(Unsafe::NoQuorum { healthy, needed, .. })
+                if healthy + 1 == needed && rejects_own_client(state, key) =>
+            {
                 plan.block(missed_rotation(state, key));
             }
             Err(_) => waiting.push(key.clone()),
@@ -49,10 +46,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         return;
     }
     let quorum = state.quorum();
-    let with_data = findings
-        .nodes()
-        .filter(|key| !findings.has(key, Remedy::Rejoin))
-        .count()
+    let with_data = findings.nodes().filter(|key| !findings.has(key, Remedy::Rejoin)).count()
         + state.voters().healthy_others();
     if quorum.is_met_by(with_data.saturating_sub(behind.len())) {
         plan.push(Step::AwaitHealthy { nodes: waiting });
@@ -62,20 +56,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             plan.block(missed_rotation(state, key));
         }
     } else {
-        let nodes = waiting
-            .iter()
-            .map(|key| Location::of(state.desired, key))
-            .collect();
-        plan.block(Blocker::TooFewWithData {
-            nodes,
-            with_data,
-            quorum,
-        });
+        let nodes = waiting.iter().map(|key| Location::of(state.desired, key)).collect();
+        plan.block(Blocker::TooFewWithData { nodes, with_data, quorum });
     }
 }
 
-/// Whether a member may still run with only the former CA, while the client certificate on its host is being reissued.
-/// It cannot be queried until it restarts, so a wait could not succeed.
+/// Whether a member may still run with only the former CA, while the client certificate on its host
+/// is being reissued. It cannot be queried until it restarts, so a wait could not succeed.
 fn rejects_own_client(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.desired.is_reissuing()
         && state.unit(key).is_some_and(UnitFact::is_active)
@@ -90,8 +77,8 @@ fn missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> Blocker {
     }
 }
 
-/// Those of the unhealthy `nodes` that a CA rotation has skipped. Waiting cannot help them. If they are a quorum, the
-/// configured issuer is outdated instead.
+/// Those of the unhealthy `nodes` that a CA rotation has skipped. Waiting cannot help them. If they
+/// are a quorum, the configured issuer is outdated instead.
 fn left_behind<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
     let mut behind = nodes.to_vec();
     behind.retain(|key| has_missed_rotation(state, key));

@@ -14,10 +14,7 @@ use crate::{
 /// A member that also needs a restart is updated right before it, by `rolling_restart`.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
-    for key in findings
-        .nodes_with(Remedy::Update)
-        .filter(|key| !findings.needs_restart(key))
-    {
+    for key in findings.nodes_with(Remedy::Update).filter(|key| !findings.needs_restart(key)) {
         match peer_url_update(state, key) {
             Ok(Some(step)) => plan.push_once(step),
             Ok(None) => {}
@@ -32,16 +29,9 @@ pub(crate) fn peer_url_update(
     key: &NodeKey,
 ) -> Result<Option<Step>, Blocker> {
     let desired = state.desired;
-    let blocker = |why| Blocker::CannotUpdatePeerUrl {
-        node: Location::of(desired, key),
-        why,
-    };
+    let blocker = |why| Blocker::CannotUpdatePeerUrl { node: Location::of(desired, key), why };
     let url = desired.peer_url(&desired.nodes[key]);
-    let moves = desired
-        .change
-        .former_places
-        .get(key)
-        .is_some_and(|was| was.peer_url != url);
+    let moves = desired.change.former_places.get(key).is_some_and(|was| was.peer_url != url);
     if moves && state.is_healthy(key) && state.members().is_none() {
         return Err(blocker(Obstacle::NoMemberList));
     }

@@ -1,4 +1,5 @@
-//! Migration by joining (ADR 27): admits the old cluster, removes its members, or withdraws from it.
+//! Migration by joining (ADR 27): admits the old cluster, removes its members, or withdraws from
+//! it.
 //!
 //! The joins themselves are those of `join_members`.
 
@@ -22,8 +23,9 @@ use crate::{
     observation::facts::MemberFact,
 };
 
-/// Replaces the bootstrap of a new cluster. Once the hosts are prepared and the old cluster is suitable, the hosts record
-/// that the cluster exists. From then on their members are missing from its member list, and join like any others.
+/// Replaces the bootstrap of a new cluster. Once the hosts are prepared and the old cluster is
+/// suitable, the hosts record that the cluster exists. From then on their members are missing from
+/// its member list, and join like any others.
 pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if !state.desired.migration.joins() {
         return Flow::Continue;
@@ -32,11 +34,9 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if plan.is_empty() {
         match join_obstacle(state) {
             Some(why) => plan.block(Blocker::CannotMigrate { why }),
-            None => plan.extend(
-                state
-                    .nodes()
-                    .map(|key| Step::FinishBootstrap { node: key.clone() }),
-            ),
+            None => {
+                plan.extend(state.nodes().map(|key| Step::FinishBootstrap { node: key.clone() }))
+            }
         }
     }
     Flow::Stop
@@ -66,7 +66,8 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
     }
 }
 
-/// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a quorum of them.
+/// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a
+/// quorum of them.
 fn check_cutover(state: &ClusterState<'_>) -> Result<(), Obstacle> {
     check_agreement(state)?;
     if !has_joined(state) {
@@ -74,18 +75,10 @@ fn check_cutover(state: &ClusterState<'_>) -> Result<(), Obstacle> {
     }
     let nodes = state.desired.nodes.len();
     let serving = state.nodes().filter(|key| state.voters().serves(key));
-    let needed = if is_removal_started(state) {
-        Quorum::of(nodes).size()
-    } else {
-        nodes
-    };
+    let needed = if is_removal_started(state) { Quorum::of(nodes).size() } else { nodes };
     if serving.count() < needed {
         let status = status(state);
-        return Err(Obstacle::TooFewNewMembers {
-            needed,
-            nodes,
-            status,
-        });
+        return Err(Obstacle::TooFewNewMembers { needed, nodes, status });
     }
     Ok(())
 }
@@ -100,7 +93,8 @@ fn removal(voters: &Voters, member: &MemberFact) -> Step {
     }
 }
 
-/// Before a destroy, removes the new members from the member list, so that the old ones keep their quorum.
+/// Before a destroy, removes the new members from the member list, so that the old ones keep their
+/// quorum.
 pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if !state.desired.change.is_withdrawal {
         return Flow::Continue;
@@ -129,8 +123,8 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     Flow::Stop
 }
 
-/// Whether an interrupted destroy has emptied all reachable hosts, and those are a majority. It does that only after the
-/// withdrawal, and such hosts cannot query the old members.
+/// Whether an interrupted destroy has emptied all reachable hosts, and those are a majority. It
+/// does that only after the withdrawal, and such hosts cannot query the old members.
 fn is_uninstalled(state: &ClusterState<'_>) -> bool {
     let mut hosts = state.nodes().filter_map(|key| state.host(key));
     Quorum::of(state.desired.nodes.len()).is_met_by(hosts.clone().count())
@@ -168,10 +162,7 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     let tolerated = (old..=old + desired.nodes.len())
         .map(|voters| format!("{} of {voters}", Quorum::of(voters).fault_tolerance()));
     vec![
-        format!(
-            "check the running cluster at {}",
-            desired.migration.endpoints.join(", ")
-        ),
+        format!("check the running cluster at {}", desired.migration.endpoints.join(", ")),
         format!(
             "add each node as a learner and promote it, one at a time; failures tolerated: {}",
             tolerated.collect::<Vec<_>>().join(", then ")

@@ -1,7 +1,8 @@
 //! Performs a one-off operation through the phases that repairs use, without repairing anything.
 //!
-//! An action cannot store what its plan announced. So an operation needs all members, and waits for unhealthy ones before
-//! it disrupts a healthy one: it then never leaves less fault tolerance than any plan of it has stated.
+//! An action cannot store what its plan announced. So an operation needs all members, and waits for
+//! unhealthy ones before it disrupts a healthy one: it then never leaves less fault tolerance than
+//! any plan of it has stated.
 
 use std::borrow::Cow;
 
@@ -28,10 +29,8 @@ use crate::{
     name::NodeKey,
 };
 
-pub(crate) const TRANSITION: Transition = Transition {
-    applies: |desired| desired.change.operation.is_some(),
-    stages,
-};
+pub(crate) const TRANSITION: Transition =
+    Transition { applies: |desired| desired.change.operation.is_some(), stages };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
@@ -47,7 +46,8 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
     Ok(stages)
 }
 
-/// What is left of an operation after the `completed` steps. No fact shows that a member was restarted or defragmented.
+/// What is left of an operation after the `completed` steps. No fact shows that a member was
+/// restarted or defragmented.
 pub fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, Desired> {
     if desired.change.operation.is_none() {
         return Cow::Borrowed(desired);
@@ -61,7 +61,8 @@ pub fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, 
     Cow::Owned(desired.with(|next| next.change.completed_nodes.extend(nodes)))
 }
 
-/// Stops an operation that would skip a member, or would put drift or an unfinished change into effect.
+/// Stops an operation that would skip a member, or would put drift or an unfinished change into
+/// effect.
 pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let Some(operation) = state.desired.change.operation else {
         return Flow::Stop;
@@ -75,22 +76,17 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     }
     let mut blockers = unobserved_hosts(state);
     for (key, found) in plan.findings().by_node() {
-        let conflict = found
-            .iter()
-            .find(|finding| conflicts(state, operation, key, finding.remedy));
+        let conflict =
+            found.iter().find(|finding| conflicts(state, operation, key, finding.remedy));
         let is_other_version = operation == Operation::Restart && state.runs_other_version(key);
         let why = conflict
             .map(|finding| {
-                finding
-                    .drift
-                    .clone()
-                    .map_or(Obstacle::UnfinishedChange, Obstacle::Diagnosed)
+                finding.drift.clone().map_or(Obstacle::UnfinishedChange, Obstacle::Diagnosed)
             })
             .or_else(|| is_other_version.then_some(Obstacle::OtherVersion));
-        blockers.extend(why.map(|why| Blocker::NeedsApply {
-            node: Location::of(state.desired, key),
-            why,
-        }));
+        blockers.extend(
+            why.map(|why| Blocker::NeedsApply { node: Location::of(state.desired, key), why }),
+        );
     }
     plan.stop_if(blockers)
 }
@@ -142,7 +138,8 @@ fn conflicts(
         | Remedy::Rebuild
         | Remedy::Relocate
         | Remedy::Update => true,
-        // A restart would load these files. They may also belong to an unfinished change that needs other certificates.
+        // A restart would load these files. They may also belong to an unfinished change that needs
+        // other certificates.
         Remedy::Prepare
         | Remedy::Install
         | Remedy::Write

@@ -43,11 +43,7 @@ fn restarts_each_member_once_and_the_leader_last() {
 
 #[test]
 fn an_operation_ends_after_its_steps() {
-    for operation in [
-        Operation::Restart,
-        Operation::Defragment,
-        Operation::Compact,
-    ] {
+    for operation in [Operation::Restart, Operation::Defragment, Operation::Compact] {
         let (desired, facts) = three(operation);
         let steps = plan(&desired, &facts).steps;
         assert!(!steps.is_empty(), "{operation:?}");
@@ -57,10 +53,7 @@ fn an_operation_ends_after_its_steps() {
 
 #[test]
 fn waits_for_a_restarted_member_although_the_others_are_a_quorum() {
-    let (desired, mut facts) = (
-        desired(5).performing(Operation::Restart),
-        observed(&desired(5)),
-    );
+    let (desired, mut facts) = (desired(5).performing(Operation::Restart), observed(&desired(5)));
     let first = plan(&desired, &facts).wave();
     silence(&mut facts, "2");
     let nodes = vec![key("2")];
@@ -88,10 +81,7 @@ fn a_reissue_does_not_wait_for_an_unhealthy_member() {
     silence(&mut facts, "2");
     let plan = planned(&renewing(&ClusterState::new(&desired, &facts)), &facts);
     assert_eq!(plan.lines().count(), 9, "{plan}");
-    assert!(
-        plan.lines().all(|step| step.starts_with("issue ")),
-        "{plan}"
-    );
+    assert!(plan.lines().all(|step| step.starts_with("issue ")), "{plan}");
     // The last wave, when no certificate is left to replace.
     assert_eq!(planned(&desired, &facts), "");
 }
@@ -108,11 +98,7 @@ fn reissues_every_certificate_and_restarts_nothing() {
 
 #[test]
 fn drift_is_not_repaired() {
-    for operation in [
-        Operation::Restart,
-        Operation::Defragment,
-        Operation::Compact,
-    ] {
+    for operation in [Operation::Restart, Operation::Defragment, Operation::Compact] {
         let (performing, mut facts) = three(operation);
         let without_drift = planned(&performing, &facts);
         unit_mut(&mut facts, "2").unit_file_state = "disabled".to_owned();
@@ -129,10 +115,7 @@ fn an_edited_configuration_blocks_a_restart() {
     let (desired, mut facts) = three(Operation::Restart);
     edit_configuration(&desired, &mut facts);
     let plan = planned(&desired, &facts);
-    assert!(
-        plan.starts_with("blocked: node 2 (10.0.1.12) needs an apply first: "),
-        "{plan}"
-    );
+    assert!(plan.starts_with("blocked: node 2 (10.0.1.12) needs an apply first: "), "{plan}");
     assert_eq!(plan.lines().count(), 1, "{plan}");
 }
 
@@ -148,15 +131,9 @@ fn a_certificate_that_peers_reject_blocks_a_restart_but_not_a_reissue() {
     let reissue = desired(3).performing(Operation::ReissueCertificates);
     for (facts, why) in [(untrusted, "was not issued by"), (unlisted, "10.9.9.2")] {
         let plan = planned(&restart, &facts);
-        assert!(
-            plan.starts_with("blocked: node 2 (10.0.1.12) needs an apply first: "),
-            "{plan}"
-        );
+        assert!(plan.starts_with("blocked: node 2 (10.0.1.12) needs an apply first: "), "{plan}");
         assert!(plan.contains(why), "{plan}");
-        assert_eq!(
-            planned(&reissue, &facts),
-            "issue the peer certificate of node 2\n"
-        );
+        assert_eq!(planned(&reissue, &facts), "issue the peer certificate of node 2\n");
     }
 }
 
@@ -166,18 +143,12 @@ fn only_a_compaction_proceeds_without_a_member() {
         let mut facts = observed(&desired(5));
         fault(&mut facts, "1");
         let of = |operation| plan(&desired(5).performing(operation), &facts);
-        for operation in [
-            Operation::Restart,
-            Operation::Defragment,
-            Operation::ReissueCertificates,
-        ] {
+        for operation in [Operation::Restart, Operation::Defragment, Operation::ReissueCertificates]
+        {
             let Plan { steps, blocked } = of(operation);
             assert_eq!((steps.len(), blocked.len()), (0, 1), "{operation:?}");
         }
-        assert_eq!(
-            of(Operation::Compact).steps,
-            [Step::Compact { node: key("2") }]
-        );
+        assert_eq!(of(Operation::Compact).steps, [Step::Compact { node: key("2") }]);
     }
 }
 
@@ -185,18 +156,12 @@ fn only_a_compaction_proceeds_without_a_member() {
 fn a_compaction_needs_quorum() {
     let (desired, mut facts) = three(Operation::Compact);
     without_quorum(&mut facts);
-    assert_eq!(
-        planned(&desired, &facts),
-        "blocked: no member is known to have quorum\n"
-    );
+    assert_eq!(planned(&desired, &facts), "blocked: no member is known to have quorum\n");
 }
 
 #[test]
 fn two_members_are_not_restarted() {
-    let plan = plan(
-        &desired(2).performing(Operation::Restart),
-        &observed(&desired(2)),
-    );
+    let plan = plan(&desired(2).performing(Operation::Restart), &observed(&desired(2)));
     assert_eq!((plan.steps.len(), plan.blocked.len()), (0, 2));
 }
 
@@ -204,19 +169,10 @@ fn two_members_are_not_restarted() {
 fn the_linter_rejects_steps_of_other_operations() {
     let (desired, facts) = three(Operation::Defragment);
     let node = key("2");
-    for step in [
-        Step::Compact { node: node.clone() },
-        Step::EnableUnits { node },
-    ] {
-        let plan = Plan {
-            steps: vec![step],
-            blocked: Vec::new(),
-        };
+    for step in [Step::Compact { node: node.clone() }, Step::EnableUnits { node }] {
+        let plan = Plan { steps: vec![step], blocked: Vec::new() };
         let violations = lint(&desired, &facts, &plan);
         let is_foreign = |text: &str| text.ends_with("it is not part of the requested operation");
-        assert!(
-            violations.iter().any(|violation| is_foreign(&violation.0)),
-            "{violations:?}"
-        );
+        assert!(violations.iter().any(|violation| is_foreign(&violation.0)), "{violations:?}");
     }
 }

@@ -7,7 +7,8 @@ use crate::etcd_cluster::{
     step::Step,
 };
 
-/// Clients notice a compaction, so it is planned only if neither a defragmentation nor the configured quota makes room.
+/// Clients notice a compaction, so it is planned only if neither a defragmentation nor the
+/// configured quota makes room.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let mut full = findings.nodes_with(Remedy::Relieve(Relief::Compact));
@@ -52,10 +53,7 @@ mod tests {
 
     #[test]
     fn compacts_before_it_defragments() {
-        assert_eq!(
-            maintenance(&full([2040; 3], true)),
-            ["compact", "2", "3", "1"]
-        );
+        assert_eq!(maintenance(&full([2040; 3], true)), ["compact", "2", "3", "1"]);
     }
 
     #[test]
@@ -65,10 +63,7 @@ mod tests {
 
     #[test]
     fn defragments_members_whose_size_in_use_is_out_of_date() {
-        assert_eq!(
-            maintenance(&full([100, 2040, 2040], false)),
-            ["2", "3", "1"]
-        );
+        assert_eq!(maintenance(&full([100, 2040, 2040], false)), ["2", "3", "1"]);
     }
 
     #[test]

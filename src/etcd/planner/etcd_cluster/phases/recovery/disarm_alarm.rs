@@ -7,7 +7,8 @@ use crate::etcd_cluster::{
     step::Step,
 };
 
-/// Waits until no member needs a restart or a defragmentation, since either may be what frees space.
+/// Waits until no member needs a restart or a defragmentation, since either may be what frees
+/// space.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     if pending_voters(state, &findings).is_empty()

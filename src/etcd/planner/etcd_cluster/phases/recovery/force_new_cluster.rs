@@ -1,4 +1,5 @@
-//! Recovery from permanent quorum loss: one member forces a new cluster from its data, and the others rejoin.
+//! Recovery from permanent quorum loss: one member forces a new cluster from its data, and the
+//! others rejoin.
 
 use formats::quorum::Quorum;
 
@@ -13,11 +14,12 @@ use crate::{
     name::NodeKey,
 };
 
-/// With this option, etcd removes all other members at startup. It discards the entries above its stored commit index,
-/// which can include acknowledged writes.
+/// With this option, etcd removes all other members at startup. It discards the entries above its
+/// stored commit index, which can include acknowledged writes.
 pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
 
-/// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members report.
+/// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members
+/// report.
 pub(crate) fn force_new_cluster(
     state: &ClusterState<'_>,
     restore: &Restore,
@@ -29,48 +31,35 @@ pub(crate) fn force_new_cluster(
 
     let node = state.nodes().find(|key| key.as_str() == source_member);
     let Some(node) = node.filter(|key| has_data(key)) else {
-        plan.block(Blocker::SourceWithoutData {
-            member: source_member.to_owned(),
-        });
+        plan.block(Blocker::SourceWithoutData { member: source_member.to_owned() });
         return;
     };
     let others = || state.nodes().filter(|key| *key != node);
     let may_return =
         |key: &&NodeKey| has_data(key) || (state.host(key).is_none() && !restore.is_lost(key));
     let returning: Vec<&NodeKey> = others().filter(may_return).collect();
-    let new = returning
-        .iter()
-        .filter(|key| state.desired.change.new_nodes.contains(key))
-        .count();
-    let mut returning: Vec<Location> = returning
-        .into_iter()
-        .map(|key| Location::of(state.desired, key))
-        .collect();
+    let new = returning.iter().filter(|key| state.desired.change.new_nodes.contains(key)).count();
+    let mut returning: Vec<Location> =
+        returning.into_iter().map(|key| Location::of(state.desired, key)).collect();
     // Members whose nodes were removed from the configuration may also return with their data.
-    let former = state
-        .desired
-        .change
-        .former
-        .iter()
-        .filter(|former| !restore.is_lost(&former.key));
+    let former = state.desired.change.former.iter().filter(|former| !restore.is_lost(&former.key));
     returning.extend(former.map(Location::of_former));
     let removed = state.desired.change.former.iter();
     let removed = removed.filter(|former| !state.desired.nodes.contains_key(&former.key));
     let voters = state.desired.nodes.len() + removed.count() - state.desired.change.new_nodes.len();
-    // Returning members know either the previous membership, or one with the nodes that an earlier apply added.
+    // Returning members know either the previous membership, or one with the nodes that an earlier
+    // apply added.
     let is_quorum = |others: usize, voters| others > 0 && others + 1 >= Quorum::of(voters).size();
     let may_serve =
         is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
     if !is_resumed && state.members().is_some() {
         plan.block(Blocker::ForceNewClusterWithQuorum);
-        // A killed apply can leave the option behind, and the member's next start would then split the cluster.
+        // A killed apply can leave the option behind, and the member's next start would then split
+        // the cluster.
         let configuration = state.configuration(node);
         if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
             let (node, requires_restart) = (node.clone(), false);
-            plan.push(Step::WriteFiles {
-                node,
-                requires_restart,
-            });
+            plan.push(Step::WriteFiles { node, requires_restart });
         }
         return;
     }
@@ -129,7 +118,8 @@ mod tests {
 
     #[test]
     fn forces_a_new_cluster_when_the_other_members_cannot_return() {
-        let alone = "force a new cluster from the data of node 1: writes that only other members have are lost";
+        let alone = "force a new cluster from the data of node 1: writes that only other members \
+                     have are lost";
         let mut facts = observed(&desired(3));
         without_quorum(&mut facts);
         for node in ["2", "3"] {
@@ -146,10 +136,7 @@ mod tests {
         let steps = plan(&requested("member:1", &[]), &facts).steps;
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         assert!(steps.contains(&alone.to_owned()), "{steps:?}");
-        assert!(
-            steps.contains(&"add node 3 as a learner".to_owned()),
-            "{steps:?}"
-        );
+        assert!(steps.contains(&"add node 3 as a learner".to_owned()), "{steps:?}");
     }
 
     #[test]
@@ -160,16 +147,10 @@ mod tests {
         without_quorum(&mut facts);
         lose(&mut facts, "3");
         let returning = why_not(&requested("member:1", &["3"]), &facts);
-        assert!(
-            returning.starts_with("node 2 (10.0.1.12) may come back with data"),
-            "{returning}"
-        );
+        assert!(returning.starts_with("node 2 (10.0.1.12) may come back with data"), "{returning}");
         for wrong in ["member:9", "member:3"] {
             let unobserved = why_not(&requested(wrong, &[]), &facts);
-            assert!(
-                unobserved.contains("is not known to have data"),
-                "{unobserved}"
-            );
+            assert!(unobserved.contains("is not known to have data"), "{unobserved}");
         }
     }
 
@@ -211,13 +192,8 @@ mod tests {
         assert_eq!(plan(&desired(3), &facts).blocked, []);
         // The leftover option is removed, with or without the block.
         let files = &mut host_mut(&mut facts, "1").files;
-        let file = files
-            .get_mut("/etc/etcd/etcd-k8s-1-conf.yaml")
-            .expect("a configuration");
-        file.content
-            .as_mut()
-            .expect("its text")
-            .push_str(FORGETS_OTHERS);
+        let file = files.get_mut("/etc/etcd/etcd-k8s-1-conf.yaml").expect("a configuration");
+        file.content.as_mut().expect("its text").push_str(FORGETS_OTHERS);
         (file.sha256, file.recorded_sha256) = (String::new(), String::new());
         for configured in [configured, desired(3)] {
             assert_eq!(
@@ -247,13 +223,9 @@ mod tests {
         facts.hosts.retain(|node, _| *node == key("1"));
         let mut configured =
             requested("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
-        configured
-            .nodes
-            .retain(|node, _| !["2", "3"].contains(&node.as_str()));
+        configured.nodes.retain(|node, _| !["2", "3"].contains(&node.as_str()));
         for node in ["4", "5", "6"] {
-            facts
-                .hosts
-                .insert(key(node), Fact::Known(HostFacts::default()));
+            facts.hosts.insert(key(node), Fact::Known(HostFacts::default()));
         }
         let returning = why_not(&configured.succeeding(&desired(3)), &facts);
         assert!(
@@ -271,9 +243,6 @@ mod tests {
         }
         let configured =
             requested("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
-        assert_eq!(
-            plan(&configured.succeeding(&desired(3)), &facts).blocked,
-            []
-        );
+        assert_eq!(plan(&configured.succeeding(&desired(3)), &facts).blocked, []);
     }
 }

@@ -30,11 +30,7 @@ pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .cloned()
         .collect();
     if let Some(restore) = state.desired.restore.as_ref().filter(|_| !nodes.is_empty()) {
-        plan.push(Step::RestoreMembers {
-            nodes,
-            from: restore.from.clone(),
-            stops: false,
-        });
+        plan.push(Step::RestoreMembers { nodes, from: restore.from.clone(), stops: false });
     }
 }
 
@@ -42,10 +38,7 @@ pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 enum Recovery<'a> {
     Blocked(Blocker),
     FromBackup(&'a Restore),
-    ForceNewCluster {
-        restore: &'a Restore,
-        is_resumed: bool,
-    },
+    ForceNewCluster { restore: &'a Restore, is_resumed: bool },
 }
 
 /// Replaces the data of an existing cluster, if a restore is requested and not yet done.
@@ -54,10 +47,9 @@ pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         None => return Flow::Continue,
         Some(Recovery::Blocked(blocker)) => plan.block(blocker),
         Some(Recovery::FromBackup(restore)) => from_backup(state, restore, plan),
-        Some(Recovery::ForceNewCluster {
-            restore,
-            is_resumed,
-        }) => force_new_cluster(state, restore, is_resumed, plan),
+        Some(Recovery::ForceNewCluster { restore, is_resumed }) => {
+            force_new_cluster(state, restore, is_resumed, plan)
+        }
     }
     Flow::Stop
 }
@@ -76,11 +68,9 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     let desired = state.desired;
     let marks = state.restore_marks();
     let unfinished = marks.iter().find(|mark| is_unfinished(state, &marks, mark));
-    let restore = desired
-        .restore
-        .as_ref()
-        .filter(|restore| restore.trigger.is_some());
-    // An unusable backup must not keep the cluster down, so a new restore supersedes the unfinished one.
+    let restore = desired.restore.as_ref().filter(|restore| restore.trigger.is_some());
+    // An unusable backup must not keep the cluster down, so a new restore supersedes the unfinished
+    // one.
     if let Some(mark) = unfinished
         && mark.trigger.as_deref() != desired.restore_trigger()
         && !desired.gets_backup()
@@ -102,20 +92,18 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
             |mark: &Restored| mark.backup == restore.from && mark.trigger == restore.trigger;
         let is_finished = marks.iter().any(|mark| is_own(mark) && mark.is_done);
         let is_resumed = unfinished.is_some_and(is_own);
-        return (!is_finished).then_some(Recovery::ForceNewCluster {
-            restore,
-            is_resumed,
-        });
+        return (!is_finished).then_some(Recovery::ForceNewCluster { restore, is_resumed });
     }
     if unfinished.is_some() {
         return Some(Recovery::FromBackup(restore));
     }
-    // A leaving member would keep running with the old data, so it is removed first, while the others are a quorum.
+    // A leaving member would keep running with the old data, so it is removed first, while the
+    // others are a quorum.
     match due_removals(state) {
         Ok(removals) => removals.is_empty().then_some(Recovery::FromBackup(restore)),
-        Err(removal) => Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval {
-            removal: Box::new(removal),
-        })),
+        Err(removal) => {
+            Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval { removal: Box::new(removal) }))
+        }
     }
 }
 
@@ -126,14 +114,13 @@ fn is_done(mark: &Restored, restore: &Restore) -> bool {
 /// Whether `mark`, one of the `marks` on all hosts, belongs to a restore that must be completed.
 fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
     let is_obsolete = if mark.is_forced_cluster() {
-        // A member that never carried out its forced new cluster remains an ordinary member while others serve.
+        // A member that never carried out its forced new cluster remains an ordinary member while
+        // others serve.
         state.members().is_some_and(|members| members.len() > 1)
     } else {
-        // A restore changes no data until a majority has its mark. A mark that the majority lacks was superseded while
-        // this host was unreachable, or its restore never started.
-        let others = marks
-            .iter()
-            .filter(|other| other.is_done && other.trigger != mark.trigger);
+        // A restore changes no data until a majority has its mark. A mark that the majority lacks
+        // was superseded while this host was unreachable, or its restore never started.
+        let others = marks.iter().filter(|other| other.is_done && other.trigger != mark.trigger);
         Quorum::of(state.desired.nodes.len()).is_met_by(others.count())
     };
     !mark.is_done && !is_obsolete
@@ -143,16 +130,12 @@ fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>
     let is_gone = |key: &NodeKey| state.host(key).is_none() && restore.is_lost(key);
     let (lost_nodes, all): (Vec<NodeKey>, Vec<NodeKey>) = state.nodes().cloned().partition(is_gone);
     if !Quorum::of(state.desired.nodes.len()).is_met_by(all.len()) {
-        let lost_nodes = lost_nodes
-            .iter()
-            .map(|key| Location::of(state.desired, key))
-            .collect();
+        let lost_nodes = lost_nodes.iter().map(|key| Location::of(state.desired, key)).collect();
         return plan.block(Blocker::RestoreWithoutQuorum { lost_nodes });
     }
     let unobserved = all.iter().filter_map(|key| why_unobserved(state, key));
-    if plan.stop_if(unobserved.map(|host| Blocker::RestoreAwaitsHost {
-        host: Box::new(host),
-    })) == Flow::Stop
+    if plan.stop_if(unobserved.map(|host| Blocker::RestoreAwaitsHost { host: Box::new(host) }))
+        == Flow::Stop
     {
         return;
     }
@@ -162,11 +145,7 @@ fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>
     };
     for_restore(state, plan);
     plan.push(Step::RestoreMembers {
-        nodes: all
-            .iter()
-            .filter(|key| !is_restored(key))
-            .cloned()
-            .collect(),
+        nodes: all.iter().filter(|key| !is_restored(key)).cloned().collect(),
         from: restore.from.clone(),
         stops: true,
     });
@@ -215,10 +194,7 @@ mod tests {
         let steps = plan(&upgraded, &facts).steps;
         let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
         assert!(has(|step| matches!(step, Step::RestoreMembers { .. })));
-        assert!(
-            !has(|step| matches!(step, Step::WriteFiles { .. })),
-            "{steps:?}"
-        );
+        assert!(!has(|step| matches!(step, Step::WriteFiles { .. })), "{steps:?}");
     }
 
     fn mark(observed: &mut Observed, node: &str, trigger: &str, is_done: bool) {
@@ -229,36 +205,19 @@ mod tests {
             revision_bump: BUMP,
             is_done,
         };
-        let manifest = Manifest {
-            restored: Some(restored),
-            ..manifest
-        };
+        let manifest = Manifest { restored: Some(restored), ..manifest };
         let id = manifest.id.clone();
-        host_mut(observed, node).owner = Some(OwnerFact {
-            id,
-            manifest: manifest.to_json(),
-        });
+        host_mut(observed, node).owner = Some(OwnerFact { id, manifest: manifest.to_json() });
     }
 
     fn unmark(observed: &mut Observed, node: &str) {
         let manifest = observed.manifest(&key(node)).expect("a manifest");
-        let manifest = Manifest {
-            restored: None,
-            ..manifest
-        };
-        host_mut(observed, node)
-            .owner
-            .as_mut()
-            .expect("it")
-            .manifest = manifest.to_json();
+        let manifest = Manifest { restored: None, ..manifest };
+        host_mut(observed, node).owner.as_mut().expect("it").manifest = manifest.to_json();
     }
 
     fn steps(desired: &Desired, observed: &Observed) -> Vec<String> {
-        plan(desired, observed)
-            .steps
-            .iter()
-            .map(ToString::to_string)
-            .collect()
+        plan(desired, observed).steps.iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -269,8 +228,8 @@ mod tests {
         assert_eq!(
             requested,
             [
-                "stop all members and restore backup latest on nodes 1, 2, 3: all later writes are \
-                 lost, and the cluster is unavailable meanwhile",
+                "stop all members and restore backup latest on nodes 1, 2, 3: all later writes \
+                 are lost, and the cluster is unavailable meanwhile",
                 "start nodes 1, 2, 3",
                 "wait until nodes 1, 2, 3 are healthy"
             ]
@@ -280,10 +239,7 @@ mod tests {
     #[test]
     fn the_title_of_a_failed_restore_does_not_claim_data_loss() {
         let steps = plan(&configuration(Some("now")), &observed(&desired(3))).steps;
-        assert_eq!(
-            format!("{:#}", steps[0]),
-            "restore backup latest on nodes 1, 2, 3"
-        );
+        assert_eq!(format!("{:#}", steps[0]), "restore backup latest on nodes 1, 2, 3");
     }
 
     #[test]
@@ -311,10 +267,7 @@ mod tests {
         let mut torn = facts.clone();
         unmark(&mut torn, "3");
         assert!(steps(&configured, &torn)[0].contains("restore backup latest on nodes 2, 3"));
-        assert_eq!(
-            backup_in_progress(&configured, &facts).as_deref(),
-            Some("a")
-        );
+        assert_eq!(backup_in_progress(&configured, &facts).as_deref(), Some("a"));
         for node in ["2", "3"] {
             mark(&mut facts, node, "now", true);
         }
@@ -342,11 +295,7 @@ mod tests {
         let mut facts = observed(&desired(3));
         mark(&mut facts, "1", "now", false);
         let of_state = configuration(Some("before"));
-        for other in [
-            desired(3),
-            configuration(None),
-            of_state.clone().succeeding(&of_state),
-        ] {
+        for other in [desired(3), configuration(None), of_state.clone().succeeding(&of_state)] {
             let plan = plan(&other, &facts);
             assert_eq!(plan.steps, []);
             assert!(
@@ -363,12 +312,7 @@ mod tests {
         host_mut(&mut facts, "2").files.clear();
         let steps = steps(&configuration(Some("now")), &facts);
         assert_eq!(steps[0], "prepare the host of node 2");
-        assert!(
-            steps
-                .iter()
-                .any(|step| step.starts_with("stop all members")),
-            "{steps:?}"
-        );
+        assert!(steps.iter().any(|step| step.starts_with("stop all members")), "{steps:?}");
     }
 
     #[test]
@@ -378,9 +322,7 @@ mod tests {
         let plan = plan(&configuration(Some("now")), &facts);
         assert_eq!(plan.steps, []);
         assert!(
-            plan.blocked[0]
-                .to_string()
-                .contains("all members must be stopped"),
+            plan.blocked[0].to_string().contains("all members must be stopped"),
             "{:?}",
             plan.blocked
         );
@@ -396,31 +338,18 @@ mod tests {
         facts.hosts.remove(&key("3"));
         let leaving = steps(&configured, &facts);
         assert!(leaving[0].starts_with("remove node 3 (10.0.1.13) from the cluster"));
-        assert!(
-            !leaving.iter().any(|step| step.contains("restore backup")),
-            "{leaving:?}"
-        );
+        assert!(!leaving.iter().any(|step| step.contains("restore backup")), "{leaving:?}");
         lose(&mut facts, "2");
         let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
-        assert!(
-            plan.blocked[0]
-                .to_string()
-                .contains("node 3 (10.0.1.13) cannot be removed")
-        );
-        assert!(
-            plan.blocked[0]
-                .to_string()
-                .contains("Revert the change to `nodes`")
-        );
+        assert!(plan.blocked[0].to_string().contains("node 3 (10.0.1.13) cannot be removed"));
+        assert!(plan.blocked[0].to_string().contains("Revert the change to `nodes`"));
         facts = observed(&before);
         facts.hosts.remove(&key("3"));
         unlist(&mut facts, "3");
         let steps = steps(&configured, &facts);
         assert!(
-            steps
-                .iter()
-                .any(|step| step.contains("restore backup latest on nodes 1, 2")),
+            steps.iter().any(|step| step.contains("restore backup latest on nodes 1, 2")),
             "{steps:?}"
         );
     }
@@ -432,18 +361,11 @@ mod tests {
         lose(&mut facts, "2");
         configured.restore.as_mut().expect("it").lost_nodes = vec!["1".to_owned(), "2".to_owned()];
         let steps = steps(&configured, &facts);
-        assert!(
-            steps[0].contains("restore backup latest on nodes 1, 3"),
-            "1 answers: {steps:?}"
-        );
+        assert!(steps[0].contains("restore backup latest on nodes 1, 3"), "1 answers: {steps:?}");
         lose(&mut facts, "1");
         let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
-        assert!(
-            plan.blocked[0].to_string().contains("no quorum"),
-            "{:?}",
-            plan.blocked
-        );
+        assert!(plan.blocked[0].to_string().contains("no quorum"), "{:?}", plan.blocked);
     }
 
     #[test]
@@ -508,21 +430,12 @@ mod tests {
         };
         let desired = desired(3);
         assert_eq!(check_backup(&desired, &backup), None);
-        assert_eq!(
-            scope(&desired, &backup).as_deref(),
-            Some("0123456789abcdef")
-        );
-        let newer = backup::Manifest {
-            etcd_version: "3.6.16".to_owned(),
-            ..backup.clone()
-        };
+        assert_eq!(scope(&desired, &backup).as_deref(), Some("0123456789abcdef"));
+        let newer = backup::Manifest { etcd_version: "3.6.16".to_owned(), ..backup.clone() };
         assert!(
             check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.16"))
         );
-        let newest = backup::Manifest {
-            etcd_version: "3.7.3".to_owned(),
-            ..backup.clone()
-        };
+        let newest = backup::Manifest { etcd_version: "3.7.3".to_owned(), ..backup.clone() };
         let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
         let hint_from = |running| {
             let facts = observed(&desired.with(|next| next.version = running));
@@ -534,10 +447,7 @@ mod tests {
             hint_from(Version::new(3, 5, 35))
                 .is_some_and(|hint| hint.contains("Upgrade in one apply"))
         );
-        let large = backup::Manifest {
-            size: 1 << 40,
-            ..backup
-        };
+        let large = backup::Manifest { size: 1 << 40, ..backup };
         assert!(
             check_backup(&desired, &large)
                 .is_some_and(|refusal| refusal.hint.contains("quota_backend_bytes"))
@@ -553,14 +463,12 @@ mod tests {
         let later = configuration(Some("later"));
         assert_eq!(backup_in_progress(&later, &facts), None);
         assert!(steps(&later, &facts)[0].contains("restore backup latest on nodes 1, 2, 3"));
-        // The restore finished without node 3, which returns with the first mark. Nothing is restored again or blocked.
+        // The restore finished without node 3, which returns with the first mark. Nothing is
+        // restored again or blocked.
         for node in ["1", "2"] {
             mark(&mut facts, node, "later", true);
         }
-        assert_eq!(
-            plan(&later.clone().succeeding(&later), &facts),
-            Plan::default()
-        );
+        assert_eq!(plan(&later.clone().succeeding(&later), &facts), Plan::default());
     }
 
     #[test]

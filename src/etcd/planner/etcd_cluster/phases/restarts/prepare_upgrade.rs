@@ -29,33 +29,20 @@ pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// The members to check for v2 data before a snapshot, each with the etcdutl that can run the check.
+/// The members to check for v2 data before a snapshot, each with the etcdutl that can run the
+/// check.
 pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
     let desired = state.desired;
-    let leaves = desired
-        .change
-        .final_version
-        .as_ref()
-        .unwrap_or(&desired.version)
-        .minor
+    let leaves = desired.change.final_version.as_ref().unwrap_or(&desired.version).minor
         > LAST_MINOR_WITH_V2;
     let check = |key: &'a NodeKey| {
-        let runs = state
-            .version(key)
-            .filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
+        let runs = state.version(key).filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
         // The next patch release may be the first whose check also reads the write-ahead log.
-        let version = if desired.version.minor == LAST_MINOR_WITH_V2 {
-            &desired.version
-        } else {
-            &runs
-        };
+        let version =
+            if desired.version.minor == LAST_MINOR_WITH_V2 { &desired.version } else { &runs };
         Some((key, format!("{}/etcdutl", names::binaries(version))))
     };
-    state
-        .nodes()
-        .filter(|key| leaves && state.has_data(key))
-        .filter_map(check)
-        .collect()
+    state.nodes().filter(|key| leaves && state.has_data(key)).filter_map(check).collect()
 }
 
 /// Takes a snapshot before the first member runs another version, unless a host already has one.
@@ -63,15 +50,14 @@ pub(crate) fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
     let desired = state.desired;
     let kept = names::kept(&desired.name, &desired.version);
     let mut nodes = state.nodes();
-    let is_in_progress = nodes
-        .clone()
-        .any(|key| state.version(key).as_ref() == Some(&desired.version));
+    let is_in_progress =
+        nodes.clone().any(|key| state.version(key).as_ref() == Some(&desired.version));
     let has_it = |key: &NodeKey| {
         let host = state.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
         file.is_some_and(|(host, file)| {
-            // A snapshot from before the member's last start belongs to another change. A start time in the future is
-            // ignored, because the clock was set back.
+            // A snapshot from before the member's last start belongs to another change. A start
+            // time in the future is ignored, because the clock was set back.
             let unit = host.units.get(&names::unit(&desired.name, key));
             let since = file.modified_ms + 1..=host.now_ms;
             let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));

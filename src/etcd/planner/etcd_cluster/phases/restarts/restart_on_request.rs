@@ -6,8 +6,9 @@ use crate::etcd_cluster::{
     state::cluster::ClusterState,
 };
 
-/// Each host records the trigger when its member starts, so an interrupted apply continues with the remaining members.
-/// A member that is stopped or has to rejoin is started anyway, unless it only needs a promotion.
+/// Each host records the trigger when its member starts, so an interrupted apply continues with the
+/// remaining members. A member that is stopped or has to rejoin is started anyway, unless it only
+/// needs a promotion.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if !state.desired.change.is_restart_requested {
         return;
@@ -51,9 +52,7 @@ mod tests {
         let mut notes = Notes::default();
         notes.take(&facts);
         let owner = host_mut(&mut facts, "2").owner.as_mut().expect("an owner");
-        owner.manifest = notes
-            .manifest(&configured, &key("2"), Note::Started)
-            .to_json();
+        owner.manifest = notes.manifest(&configured, &key("2"), Note::Started).to_json();
         expect![[r#"
             restart node 3; 0 further failures tolerated meanwhile
             wait until node 3 is healthy
@@ -77,10 +76,7 @@ mod tests {
         lose(&mut facts, "3");
         let plan = planned(&triggered(), &facts);
         assert_eq!(plan.lines().count(), 2, "{plan}");
-        assert!(
-            plan.lines().all(|line| line.starts_with("blocked: ")),
-            "{plan}"
-        );
+        assert!(plan.lines().all(|line| line.starts_with("blocked: ")), "{plan}");
     }
 
     #[test]
@@ -91,9 +87,7 @@ mod tests {
         relist(&mut facts, |members| members[2].is_learner = true);
         let restarts = |facts: &_| {
             let steps = crate::etcd_cluster::plan(&triggered(), facts).steps;
-            steps
-                .iter()
-                .any(|step| step.to_string().starts_with("restart node 3"))
+            steps.iter().any(|step| step.to_string().starts_with("restart node 3"))
         };
         assert!(restarts(&facts));
         stop(&mut facts, "3");

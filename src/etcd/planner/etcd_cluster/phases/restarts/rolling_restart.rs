@@ -41,7 +41,8 @@ pub(crate) fn learners(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// Restarts the voters that only a restart can repair, because etcd refuses a new member while too many are down.
+/// Restarts the voters that only a restart can repair, because etcd refuses a new member while too
+/// many are down.
 pub(crate) fn before_joins(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     if findings.nodes_with(Remedy::Rejoin).next().is_none() {
@@ -66,13 +67,12 @@ pub(crate) fn voters(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     one_at_a_time(state, pending, plan);
 }
 
-/// Restarts members that only a restart can repair, while a gate keeps the other restarts out of the plan.
+/// Restarts members that only a restart can repair, while a gate keeps the other restarts out of
+/// the plan.
 pub(crate) fn unhealthy(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
-    let pending: Vec<&NodeKey> = findings
-        .nodes_with(Remedy::Await)
-        .filter(|key| findings.needs_restart(key))
-        .collect();
+    let pending: Vec<&NodeKey> =
+        findings.nodes_with(Remedy::Await).filter(|key| findings.needs_restart(key)).collect();
     if !pending.is_empty() && state.format_change().is_none() {
         prepare_upgrade::snapshot(state, plan);
         one_at_a_time(state, pending, plan);
@@ -125,15 +125,11 @@ fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Res
     plan.extend(move_leader_first(state, key));
     let outages = [
         needs_restart.then(|| restart(state, key)),
-        findings
-            .has(key, DEFRAGMENT)
-            .then(|| defragment(state.desired, key)),
+        findings.has(key, DEFRAGMENT).then(|| defragment(state.desired, key)),
     ];
     for step in outages.into_iter().flatten() {
         plan.push(step);
-        plan.push(Step::AwaitHealthy {
-            nodes: vec![key.clone()],
-        });
+        plan.push(Step::AwaitHealthy { nodes: vec![key.clone()] });
     }
     Ok(())
 }
@@ -145,8 +141,6 @@ fn restart(state: &ClusterState<'_>, key: &NodeKey) -> Step {
         node: key.clone(),
         tolerance: tolerance(state.desired),
         user: moves.then(|| state.desired.user.clone()),
-        version: state
-            .runs_other_version(key)
-            .then(|| state.desired.version.to_string()),
+        version: state.runs_other_version(key).then(|| state.desired.version.to_string()),
     }
 }

@@ -1,7 +1,8 @@
 //! Upgrades and downgrades: the path from the running version to the desired one.
 //!
-//! etcd changes one minor version at a time, and only from a patch release that the next minor version accepts. A
-//! version change is therefore a series of hops, and all members complete each hop before the next one begins.
+//! etcd changes one minor version at a time, and only from a patch release that the next minor
+//! version accepts. A version change is therefore a series of hops, and all members complete each
+//! hop before the next one begins.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +23,8 @@ use crate::{
     release::version::{self, Line},
 };
 
-/// One stage for each version hop. A hop begins when the cluster has settled on the version before it.
+/// One stage for each version hop. A hop begins when the cluster has settled on the version before
+/// it.
 pub(crate) fn stages(
     progress: &Progress<'_>,
     state: &ClusterState<'_>,
@@ -45,7 +47,8 @@ pub(crate) fn stages(
     for version in &path {
         if previous.is_some() {
             stages.push(Stage::Note(format!(
-                "continue to etcd {version} in the same way once all members run the previous version"
+                "continue to etcd {version} in the same way once all members run the previous \
+                 version"
             )));
         }
         stages.push(converge(version, previous, Some(desired)));
@@ -57,7 +60,8 @@ pub(crate) fn stages(
     Ok(stages)
 }
 
-/// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that format.
+/// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that
+/// format.
 pub fn has_settled(etcd: &EtcdFact, line: &str) -> bool {
     let is_of = |text: &str| text == line || text.starts_with(&format!("{line}."));
     // A member of 3.5 does not report the format of its data.
@@ -82,8 +86,8 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
     };
     let path = if highest.minor > configured.minor {
         let mut path = down(highest, configured);
-        // A downgrade can be enabled only when all members are present. Until then, a joining member must run the same
-        // version as the others.
+        // A downgrade can be enabled only when all members are present. Until then, a joining
+        // member must run the same version as the others.
         if !is_whole(state) && !has_format_of(state, &path[0]) {
             path.insert(0, highest.clone());
         }
@@ -112,8 +116,9 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
 
 /// The versions that these members run.
 ///
-/// If no member reports a version and no unit names one, a change of the minor version starts from the manifests of the hosts
-/// with data. A failed apply can leave its target version in a manifest, so only one on the path of this change counts.
+/// If no member reports a version and no unit names one, a change of the minor version starts from
+/// the manifests of the hosts with data. A failed apply can leave its target version in a manifest,
+/// so only one on the path of this change counts.
 fn versions_of<'a>(
     state: &ClusterState<'_>,
     keys: impl Iterator<Item = &'a NodeKey>,
@@ -129,13 +134,7 @@ fn versions_of<'a>(
     let with_data = keys.into_iter().filter(|key| state.has_data(key));
     with_data
         .filter_map(|key| version::plain(&state.manifest(key)?.version))
-        .map(|recorded| {
-            if is_on_path(&recorded) {
-                recorded
-            } else {
-                former.clone()
-            }
-        })
+        .map(|recorded| if is_on_path(&recorded) { recorded } else { former.clone() })
         .collect()
 }
 
@@ -143,8 +142,8 @@ fn is_whole(state: &ClusterState<'_>) -> bool {
     state.nodes().all(|key| state.is_healthy(key))
 }
 
-/// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it has
-/// taken effect. A refresh and the following apply must get the same result.
+/// Whether this version can read the members' data: one of them runs it or an older one, or the
+/// downgrade to it has taken effect. A refresh and the following apply must get the same result.
 fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
     let mut members = state.statuses();
     // A downgrade that has not taken effect yet does not while a member is down.
@@ -159,16 +158,13 @@ fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
     is_downgraded || versions.any(|version| version.minor <= next.minor)
 }
 
-/// The downgrade path through each minor version, newest first. A patch release that cannot run beside the next minor
-/// version is reached through the newest patch of its own minor version.
+/// The downgrade path through each minor version, newest first. A patch release that cannot run
+/// beside the next minor version is reached through the newest patch of its own minor version.
 fn down(highest: &Version, desired: &Version) -> Vec<Version> {
     let is_early = version::line(desired).is_some_and(|line| desired.patch < line.leaves);
     let between = (desired.minor + u64::from(!is_early)..highest.minor).rev();
     let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
-    between
-        .filter_map(newest)
-        .chain([desired.clone()])
-        .collect()
+    between.filter_map(newest).chain([desired.clone()]).collect()
 }
 
 fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
@@ -200,9 +196,9 @@ fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
 
 /// The configuration for one intermediate version.
 ///
-/// etcd 3.7 panics if it finds v2 entries in its log (observed with 3.7.3), and 3.5 writes some at each member start.
-/// They are dropped with the next raft snapshot, which may be 10,000 writes away. Before 3.7, each 3.6 member therefore
-/// takes a raft snapshot after every entry.
+/// etcd 3.7 panics if it finds v2 entries in its log (observed with 3.7.3), and 3.5 writes some at
+/// each member start. They are dropped with the next raft snapshot, which may be 10,000 writes
+/// away. Before 3.7, each 3.6 member therefore takes a raft snapshot after every entry.
 pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
     let mut between = desired.with(|next| {
         next.version.clone_from(version);
@@ -216,7 +212,8 @@ pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
     between
 }
 
-/// Whether any member changes its minor version. The storage version then follows a few seconds later.
+/// Whether any member changes its minor version. The storage version then follows a few seconds
+/// later.
 fn changes_minor(state: &ClusterState<'_>) -> bool {
     let mut versions = versions_of(state, state.nodes()).into_iter();
     versions.any(|version| version.minor != state.desired.version.minor)
@@ -268,10 +265,7 @@ mod tests {
     #[test]
     fn an_interrupted_upgrade_resumes_from_the_oldest_member() {
         let of = |running| path_of(running, "3.7.3").expect("a version path");
-        assert_eq!(
-            of(["3.5.35", "3.5.21", "3.5.35"]),
-            ["3.5.35", "3.6.16", "3.7.3"]
-        );
+        assert_eq!(of(["3.5.35", "3.5.21", "3.5.35"]), ["3.5.35", "3.6.16", "3.7.3"]);
         assert_eq!(of(["3.6.16", "3.5.35", "3.5.35"]), ["3.6.16", "3.7.3"]);
         assert_eq!(of(["3.6.16", "3.7.3", "3.6.16"]), ["3.7.3"]);
         // While one member still runs the old version, the others may return to it.
@@ -287,10 +281,7 @@ mod tests {
         assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
         assert_eq!(of(["3.6.16"; 3], "3.6.5"), ["3.6.5"]);
         assert_eq!(of(["3.7.3"; 3], "3.5.35"), ["3.6.16", "3.5.35"]);
-        assert_eq!(
-            of(["3.6.16", "3.7.3", "3.7.3"], "3.5.35"),
-            ["3.6.16", "3.5.35"]
-        );
+        assert_eq!(of(["3.6.16", "3.7.3", "3.7.3"], "3.5.35"), ["3.6.16", "3.5.35"]);
     }
 
     #[test]
@@ -299,10 +290,7 @@ mod tests {
         let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
         silence(&mut facts, "3");
         let both = vec![version("3.7.3"), version("3.6.16")];
-        assert_eq!(
-            version_path(&ClusterState::new(&configured, &facts)),
-            Ok(both)
-        );
+        assert_eq!(version_path(&ClusterState::new(&configured, &facts)), Ok(both));
     }
 
     #[test]
@@ -319,9 +307,7 @@ mod tests {
         };
         let sentence_for = |configured: &Desired, facts: &Observed| {
             let steps = plan(configured, facts).steps;
-            let loud = steps
-                .iter()
-                .find(|step| matches!(step, Step::ChangeFormat { .. }));
+            let loud = steps.iter().find(|step| matches!(step, Step::ChangeFormat { .. }));
             loud.map(ToString::to_string)
         };
         set_versions(&mut facts, "3.7.0", "");
@@ -339,10 +325,7 @@ mod tests {
     fn a_first_member_that_fails_to_start_is_rolled_back() {
         let configured = at_version(&desired(3), &version("3.6.16"));
         let mut facts = observed(&at_version(&desired(3), &version("3.5.35")));
-        assert_eq!(
-            rollback_version(&ClusterState::new(&configured, &facts)),
-            None
-        );
+        assert_eq!(rollback_version(&ClusterState::new(&configured, &facts)), None);
         let first = host(&configured, &key("1"));
         *host_mut(&mut facts, "1") = first;
         silence(&mut facts, "1");
@@ -352,31 +335,19 @@ mod tests {
         );
         // If a second member already runs the new version, the version is not the cause.
         etcd_mut(&mut facts, "2").version = "3.6.16".to_owned();
-        assert_eq!(
-            rollback_version(&ClusterState::new(&configured, &facts)),
-            None
-        );
+        assert_eq!(rollback_version(&ClusterState::new(&configured, &facts)), None);
     }
 
     #[test]
     fn members_compact_their_log_before_they_run_3_7() {
         let count = |configured: &str, between: &str| {
             let configured = at_version(&desired(3), &version(configured));
-            at_version(&configured, &version(between))
-                .options
-                .number("snapshot-count")
+            at_version(&configured, &version(between)).options.number("snapshot-count")
         };
         assert_eq!(count("3.7.3", "3.6.16"), 1);
-        for (configured, between) in [
-            ("3.7.3", "3.7.3"),
-            ("3.7.3", "3.5.35"),
-            ("3.6.16", "3.6.16"),
-        ] {
-            assert_eq!(
-                count(configured, between),
-                10_000,
-                "{between} on the way to {configured}"
-            );
+        for (configured, between) in [("3.7.3", "3.7.3"), ("3.7.3", "3.5.35"), ("3.6.16", "3.6.16")]
+        {
+            assert_eq!(count(configured, between), 10_000, "{between} on the way to {configured}");
         }
     }
 
@@ -389,15 +360,10 @@ mod tests {
         let unreachable =
             version_path(&ClusterState::new(&configured, &facts)).expect_err("it may run anything");
         assert!(
-            unreachable
-                .cause
-                .starts_with("node 2 (10.0.1.12) is unreachable"),
+            unreachable.cause.starts_with("node 2 (10.0.1.12) is unreachable"),
             "{unreachable:?}"
         );
-        assert!(
-            version_path(&ClusterState::new(&desired(3), &facts)).is_ok(),
-            "the same line"
-        );
+        assert!(version_path(&ClusterState::new(&desired(3), &facts)).is_ok(), "the same line");
     }
 
     #[test]
@@ -417,18 +383,10 @@ mod tests {
             "take a snapshot before changing to etcd 3.5.35, and store it on node 1"
         );
         let restart = "restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile";
-        let written = rest
-            .iter()
-            .position(|step| step == "write configuration and units on node 2");
-        assert_eq!(
-            rest.iter().position(|step| step == restart),
-            written.map(|at| at + 1)
-        );
-        assert!(
-            rest.last()
-                .is_some_and(|last| last == "wait until node 1 is healthy"),
-            "{rest:?}"
-        );
+        let written =
+            rest.iter().position(|step| step == "write configuration and units on node 2");
+        assert_eq!(rest.iter().position(|step| step == restart), written.map(|at| at + 1));
+        assert!(rest.last().is_some_and(|last| last == "wait until node 1 is healthy"), "{rest:?}");
         // An unresponsive member counts with the version that its unit starts.
         silence(&mut facts, "3");
         assert!(ClusterState::new(&configured, &facts).runs_other_version(&key("3")));
@@ -441,15 +399,9 @@ mod tests {
         let mut facts = observed(&at_version(&desired(1), &version("3.5.33")));
         stop(&mut facts, "1");
         let path_of = |configured| {
-            version_path(&ClusterState::new(
-                &at_version(&desired(1), &version(configured)),
-                &facts,
-            ))
+            version_path(&ClusterState::new(&at_version(&desired(1), &version(configured)), &facts))
         };
-        assert_eq!(
-            path_of("3.6.16"),
-            Ok(["3.5.33", "3.6.16"].map(version).to_vec())
-        );
+        assert_eq!(path_of("3.6.16"), Ok(["3.5.33", "3.6.16"].map(version).to_vec()));
         // Another patch release reads the same data, and may be what lets the member start.
         assert_eq!(path_of("3.5.35"), Ok(vec![version("3.5.35")]));
     }
@@ -472,10 +424,7 @@ mod tests {
         // A downgrade failed before its first restart, and was reverted.
         let upgrade = ["3.6.16", "3.7.3"].map(version).to_vec();
         assert_eq!(path_of("3.5.35", "3.6.16", "3.7.3"), Ok(upgrade));
-        assert_eq!(
-            path_of("3.6.16", "3.7.3", "3.7.3"),
-            Ok(vec![version("3.7.3")])
-        );
+        assert_eq!(path_of("3.6.16", "3.7.3", "3.7.3"), Ok(vec![version("3.7.3")]));
     }
 
     #[test]

@@ -18,10 +18,8 @@ use crate::{
     name::NodeKey,
 };
 
-pub(crate) const TRANSITION: Transition = Transition {
-    applies: |desired| desired.change.was_kept,
-    stages,
-};
+pub(crate) const TRANSITION: Transition =
+    Transition { applies: |desired| desired.change.was_kept, stages };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
@@ -40,9 +38,7 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
         }
         stages.push(Stage::decide(change_version::stages, &next));
     }
-    let obsolete = state
-        .nodes()
-        .map(|key| (key.clone(), clean_up(desired, key)));
+    let obsolete = state.nodes().map(|key| (key.clone(), clean_up(desired, key)));
     stages.push(Stage::Perform(Task::CleanUp(obsolete.collect())));
     Ok(stages)
 }
@@ -58,8 +54,8 @@ fn require_new_certificates(
     Ok(Vec::new())
 }
 
-/// The configuration of each stage. First, all members present certificates from their CA and accept both kinds. Then
-/// they accept only those from their CA.
+/// The configuration of each stage. First, all members present certificates from their CA and
+/// accept both kinds. Then they accept only those from their CA.
 pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
     let configured = state.desired.with(|next| next.change.was_kept = false);
     let both = configured.with(|next| next.trust = Trust::Both);
@@ -67,19 +63,17 @@ pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
         let stem = state.desired.certificate_stem(key, Role::Peer.as_str());
         let text = state.configuration(key);
         text.is_some_and(|text| {
-            // etcd reads the file only when it starts. A restart that the last stage owes does not matter here.
+            // etcd reads the file only when it starts. A restart that the last stage owes does not
+            // matter here.
             let is_pending = text.contains(&both.trusted_path()) && state.requires_restart(key);
             text.contains(&stem) && !is_pending
         })
     };
-    if state.nodes().all(shows_own) {
-        vec![configured]
-    } else {
-        vec![both, configured]
-    }
+    if state.nodes().all(shows_own) { vec![configured] } else { vec![both, configured] }
 }
 
-/// Points the links to the CA's root, and removes the files that a host no longer needs after the migration.
+/// Points the links to the CA's root, and removes the files that a host no longer needs after the
+/// migration.
 fn clean_up(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let pairs = Role::ALL.into_iter().flat_map(|role| {
         let stem = trust::stem(&desired.name, key, role);

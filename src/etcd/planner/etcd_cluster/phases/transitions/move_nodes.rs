@@ -1,7 +1,7 @@
 //! Moves several nodes to other machines, one at a time.
 //!
-//! Each move is a separate update, because it locks different hosts and its result is stored before the next one
-//! begins.
+//! Each move is a separate update, because it locks different hosts and its result is stored before
+//! the next one begins.
 
 use crate::{
     etcd_cluster::change::{
@@ -17,17 +17,14 @@ use crate::{
 pub(crate) struct Split {
     /// Whether it divides the change from the previous configuration to the desired one.
     pub(crate) applies: fn(&Desired, &Desired) -> bool,
-    /// The updates before the last one, from both configurations, the current observation and that of the refresh.
+    /// The updates before the last one, from both configurations, the current observation and that
+    /// of the refresh.
     pub(crate) updates: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<PartialUpdate<Desired>>,
     /// The view that previews each update.
     pub(crate) views: fn(&View<Desired>) -> Vec<View<Desired>>,
 }
 
-pub(crate) const SPLIT: Split = Split {
-    applies,
-    updates,
-    views,
-};
+pub(crate) const SPLIT: Split = Split { applies, updates, views };
 
 /// After a forced new cluster the other nodes rejoin, whichever machines they are on.
 fn applies(before: &Desired, desired: &Desired) -> bool {
@@ -69,11 +66,7 @@ fn updates(
 
 /// One view per move, as if it were the only one.
 fn views(view: &View<Desired>) -> Vec<View<Desired>> {
-    let Some(before) = view
-        .before
-        .as_ref()
-        .filter(|before| applies(before, &view.desired))
-    else {
+    let Some(before) = view.before.as_ref().filter(|before| applies(before, &view.desired)) else {
         return vec![view.clone()];
     };
     let (keys, arrived) = order(before, &view.desired, &view.observed, &view.known);
@@ -91,11 +84,7 @@ fn views(view: &View<Desired>) -> Vec<View<Desired>> {
     };
     // Unfinished moves are completed first.
     let first = (!arrived.is_empty()).then_some(&[][..]);
-    first
-        .into_iter()
-        .chain(rest.chunks(1))
-        .map(of_move)
-        .collect()
+    first.into_iter().chain(rest.chunks(1)).map(of_move).collect()
 }
 
 #[cfg(test)]
@@ -107,10 +96,8 @@ mod tests {
     fn a_dead_member_is_moved_first() {
         let before = desired(3);
         let configured = before.with(|next| {
-            for (node, other) in next
-                .nodes
-                .values_mut()
-                .zip(desired(9).spec.nodes.into_values().skip(6))
+            for (node, other) in
+                next.nodes.values_mut().zip(desired(9).spec.nodes.into_values().skip(6))
             {
                 *node = other;
             }
@@ -118,10 +105,8 @@ mod tests {
         let (mut known, facts) = (observed(&before), Observed::default());
         silence(&mut known, "3");
         let updates = updates(&before, &configured, &facts, &known);
-        let moved: Vec<Vec<NodeKey>> = updates
-            .iter()
-            .map(|update| moves(&before, &update.desired))
-            .collect();
+        let moved: Vec<Vec<NodeKey>> =
+            updates.iter().map(|update| moves(&before, &update.desired)).collect();
         assert_eq!(moved, [vec![key("3")], vec![key("1"), key("3")]]);
         assert_eq!(updates[0].deferred, [key("1"), key("2")]);
     }

@@ -17,10 +17,7 @@ use crate::{
     lifecycle::on_hosts::View,
 };
 
-pub(crate) const TRANSITION: Transition = Transition {
-    applies: |_| true,
-    stages,
-};
+pub(crate) const TRANSITION: Transition = Transition { applies: |_| true, stages };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {

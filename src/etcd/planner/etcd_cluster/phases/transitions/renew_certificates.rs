@@ -15,15 +15,14 @@ use crate::{
 /// The check that ends the apply, as the plan announces it.
 const VERIFICATION_STEP: &str = "verify that every member presents its new certificates";
 
-/// The configuration that marks the current certificates for replacement, if this change reissues them.
+/// The configuration that marks the current certificates for replacement, if this change reissues
+/// them.
 pub(crate) fn renewing(state: &ClusterState<'_>) -> Desired {
     let certificates = state.hosts().flat_map(|host| host.certificates.values());
     let fingerprints = certificates
         .filter(|fact| state.desired.change.is_renewed && !fact.fingerprint.is_empty())
         .map(|fact| fact.fingerprint.clone());
-    state
-        .desired
-        .with(|next| next.change.replaced = fingerprints.collect())
+    state.desired.with(|next| next.change.replaced = fingerprints.collect())
 }
 
 /// The stages that end a change that has replaced certificates.
@@ -43,24 +42,19 @@ pub fn tls_ports(desired: &Desired, key: &NodeKey) -> [String; 2] {
     [desired.client_port, desired.peer_port].map(|port| host_port(&address, port))
 }
 
-/// The first port at which the member of a node presents a replaced certificate, or none of those in its files. `shown`
-/// has the fingerprints by port.
+/// The first port at which the member of a node presents a replaced certificate, or none of those
+/// in its files. `shown` has the fingerprints by port.
 pub fn stale_port(
     state: &ClusterState<'_>,
     key: &NodeKey,
     shown: &BTreeMap<String, String>,
 ) -> Option<String> {
     let is_current = |fingerprint: &String| {
-        let mut files = state
-            .host(key)
-            .into_iter()
-            .flat_map(|host| host.certificates.values());
+        let mut files = state.host(key).into_iter().flat_map(|host| host.certificates.values());
         !state.desired.change.replaced.contains(fingerprint)
             && files.any(|file| file.fingerprint == *fingerprint)
     };
-    tls_ports(state.desired, key)
-        .into_iter()
-        .find(|port| !shown.get(port).is_some_and(is_current))
+    tls_ports(state.desired, key).into_iter().find(|port| !shown.get(port).is_some_and(is_current))
 }
 
 #[cfg(test)]
@@ -89,10 +83,7 @@ mod tests {
             }
         };
         leaves(&mut facts, "");
-        let view = View {
-            before: Some(before),
-            ..View::of(configured.clone(), facts.clone())
-        };
+        let view = View { before: Some(before), ..View::of(configured.clone(), facts.clone()) };
         assert_eq!(
             Desired::outlook(&view).steps,
             [
@@ -107,12 +98,6 @@ mod tests {
         assert_eq!(planned(&renewed, &facts), "");
         // A trigger that is in the state has been applied.
         let same = configured.clone().succeeding(&configured);
-        assert_eq!(
-            renewing(&ClusterState::new(&same, &facts))
-                .change
-                .replaced
-                .len(),
-            0
-        );
+        assert_eq!(renewing(&ClusterState::new(&same, &facts)).change.replaced.len(), 0);
     }
 }

@@ -32,7 +32,8 @@ pub(crate) fn join(progress: &Progress<'_>, target: &Target, failure: Failure) -
     observe_then(remove_new_learner, &target.desired, &target.desired)
 }
 
-/// Returns the first member that did not start with another version to the one that all others still run.
+/// Returns the first member that did not start with another version to the one that all others
+/// still run.
 pub(crate) fn version(_: &Progress<'_>, target: &Target, failure: Failure) -> Vec<Stage> {
     match &target.hop_of {
         Some(desired) if failure == Failure::Step => {
@@ -60,10 +61,7 @@ fn remove_new_learner(
 ) -> Result<Vec<Stage>, Halt> {
     let steps = roll_back_join(state.desired, progress.observed, &progress.view.joining)
         .map_err(Halt::Refused)?;
-    Ok(vec![Stage::Perform(Task::Run(
-        Box::new(state.desired.clone()),
-        steps,
-    ))])
+    Ok(vec![Stage::Perform(Task::Run(Box::new(state.desired.clone()), steps))])
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
@@ -78,11 +76,7 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
         .as_ref()
         .filter(|before| before.version == former && before.nodes == state.desired.nodes);
     let configured = state.desired.with(|next| {
-        next.version = next
-            .change
-            .final_version
-            .take()
-            .unwrap_or_else(|| former.clone());
+        next.version = next.change.final_version.take().unwrap_or_else(|| former.clone());
     });
     let desired = at_version(before.unwrap_or(&configured), &former);
     // Consent to the upgrade of a member covers its rollback.
@@ -104,21 +98,20 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
     })))])
 }
 
-/// The version to roll a member back to if it failed to start with a new one, while all others still run the old one.
+/// The version to roll a member back to if it failed to start with a new one, while all others
+/// still run the old one.
 pub(crate) fn rollback_version(state: &ClusterState<'_>) -> Option<Version> {
     let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =
         state.nodes().partition(|key| state.is_healthy(key));
     let [sick] = sick.as_slice() else { return None };
-    let others: BTreeSet<Version> = healthy
-        .iter()
-        .filter_map(|key| state.version(key))
-        .collect();
+    let others: BTreeSet<Version> = healthy.iter().filter_map(|key| state.version(key)).collect();
     let former = others.first()?.clone();
     let is_canary = others.len() == 1 && former != state.desired.version;
     (is_canary && !state.runs_other_version(sick)).then_some(former)
 }
 
-/// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if none is a learner.
+/// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if
+/// none is a learner.
 ///
 /// # Errors
 /// The linter rejects one of the steps, given the member list that the steps before it leave.
@@ -133,10 +126,7 @@ pub(crate) fn roll_back_join(
     let steps: Vec<Step> = steps.into_iter().flatten().collect();
     let mut observed = observed.clone();
     for step in &steps {
-        let wave = Plan {
-            steps: vec![step.clone()],
-            blocked: Vec::new(),
-        };
+        let wave = Plan { steps: vec![step.clone()], blocked: Vec::new() };
         check_safety(desired, &observed, &wave)?;
         if let Step::RemoveMember { member_id, .. } = step {
             observed = observed.without_members(|id| id == *member_id);

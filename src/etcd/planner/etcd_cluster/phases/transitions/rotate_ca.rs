@@ -1,11 +1,11 @@
 //! Rotates the CA without downtime.
 //!
-//! A member reads its trusted roots at startup, and its certificates at each handshake. All members therefore first
-//! trust both CAs, then get certificates from the new one, and finally trust only the new one. The old CA is never
-//! contacted, because it may be lost.
+//! A member reads its trusted roots at startup, and its certificates at each handshake. All members
+//! therefore first trust both CAs, then get certificates from the new one, and finally trust only
+//! the new one. The old CA is never contacted, because it may be lost.
 //!
-//! With `trusted_roots`, the user performs the first and last stage in separate applies, and migrates clients in
-//! between.
+//! With `trusted_roots`, the user performs the first and last stage in separate applies, and
+//! migrates clients in between.
 
 mod progress;
 
@@ -35,10 +35,8 @@ use crate::{
     name::NodeKey,
 };
 
-pub(crate) const TRANSITION: Transition = Transition {
-    applies: |desired| desired.change.former_issuer.is_some(),
-    stages,
-};
+pub(crate) const TRANSITION: Transition =
+    Transition { applies: |desired| desired.change.former_issuer.is_some(), stages };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
@@ -46,7 +44,8 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
     let first = configurations(state).swap_remove(0);
     let mut stages = Vec::new();
     if let Some(overlap) = &first.change.overlap {
-        // A client that trusts both CAs can query every member, and the remaining stages depend on the answers.
+        // A client that trusts both CAs can query every member, and the remaining stages depend on
+        // the answers.
         stages.extend([
             Stage::Perform(Task::InstallRoots(Box::new(overlap.clone()))),
             Stage::Perform(Task::Observe(Box::new(first.clone()))),
@@ -73,10 +72,8 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
 }
 
 fn refuse_split_brain(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
-    before_full_restart(state).map_or_else(
-        || Ok(Vec::new()),
-        |blocker| Err(Halt::Blocked(Box::new(blocker))),
-    )
+    before_full_restart(state)
+        .map_or_else(|| Ok(Vec::new()), |blocker| Err(Halt::Blocked(Box::new(blocker))))
 }
 
 fn refuse_cutting_off(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
@@ -84,23 +81,23 @@ fn refuse_cutting_off(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<
         .map_or_else(|| Ok(Vec::new()), |refusal| Err(Halt::Refused(refusal)))
 }
 
-/// Running members reject the new certificates, so the outage begins with steps that need no consent by themselves.
+/// Running members reject the new certificates, so the outage begins with steps that need no
+/// consent by themselves.
 fn require_announced_outage(
     progress: &Progress<'_>,
     state: &ClusterState<'_>,
 ) -> Result<Vec<Stage>, Halt> {
     let runs = |key: &NodeKey| state.is_up(key) && state.has_data(key);
-    let is_unannounced = progress
-        .consent
-        .is_some_and(|consent| consent.grant(&Disruption::RestartAll).is_none());
+    let is_unannounced =
+        progress.consent.is_some_and(|consent| consent.grant(&Disruption::RestartAll).is_none());
     if is_unannounced
         && configurations(state)[0].restarts_together()
         && !trusts_only_next(state)
         && state.nodes().any(runs)
     {
         return Err(Halt::Refused(Problem::refusal(
-            "the cluster changed since the plan, which announced no outage: too few members have usable certificates to \
-                  restart them one at a time",
+            "the cluster changed since the plan, which announced no outage: too few members have \
+             usable certificates to restart them one at a time",
             "run `tofu plan` again, review the new steps, and apply.",
         )));
     }
@@ -113,7 +110,8 @@ fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
     let skip = |key| {
         let label = desired.label(key);
         Stage::Note(format!(
-            "skip {label}, which is unreachable: it gets certificates from {issuer} when it is back"
+            "skip {label}, which is unreachable: it gets certificates from {issuer} when it is \
+             back"
         ))
     };
     let mut stages: Vec<Stage> = unreachable_nodes(state).map(skip).collect();
@@ -121,9 +119,7 @@ fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
         if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
             stages.push(Stage::decide(require_both_roots, desired));
             // A host may have become reachable since the previous stage.
-            stages.push(Stage::Perform(Task::InstallRoots(Box::new(
-                overlap.clone(),
-            ))));
+            stages.push(Stage::Perform(Task::InstallRoots(Box::new(overlap.clone()))));
         }
         stages.extend(purpose(&state.towards(&next)).map(Stage::Note));
         stages.push(Stage::decide(change_version::stages, &next));
@@ -141,10 +137,7 @@ fn purpose(state: &ClusterState<'_>) -> Option<String> {
     let issuer = &desired.issuer.name;
     Some(match &desired.change.overlap {
         Some(Overlap { former, next }) if desired.is_leaving_its_ca() => {
-            format!(
-                "configure all members to trust both {} and {}",
-                next.name, former.name
-            )
+            format!("configure all members to trust both {} and {}", next.name, former.name)
         }
         Some(_) => format!("reissue all certificates from {issuer}, without a restart"),
         None if desired.trusted_roots.is_set() => {
@@ -155,8 +148,8 @@ fn purpose(state: &ClusterState<'_>) -> Option<String> {
     })
 }
 
-/// Whether members may be serving although the refresh could not query them: it uses the root of the former CA, and they
-/// may present certificates from the next one already.
+/// Whether members may be serving although the refresh could not query them: it uses the root of
+/// the former CA, and they may present certificates from the next one already.
 pub(crate) fn may_hide_members(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     desired.change.exceptions.is_some()
@@ -183,12 +176,11 @@ pub(crate) fn clean_up(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec
         (key.clone(), items)
     };
     let answering = state.nodes().filter(|key| state.host(key).is_some());
-    Ok(vec![Stage::Perform(Task::CleanUp(
-        answering.map(items).collect(),
-    ))])
+    Ok(vec![Stage::Perform(Task::CleanUp(answering.map(items).collect()))])
 }
 
-/// Refuses to skip an unreachable host whose member is still serving, because the other members would reject it.
+/// Refuses to skip an unreachable host whose member is still serving, because the other members
+/// would reject it.
 fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Problem> {
     let remote: BTreeSet<u64> = state
         .hosts()
@@ -212,7 +204,8 @@ fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Problem> {
 /// The files that hosts no longer need after the rotation.
 fn left_behind(desired: &Desired) -> Vec<Item> {
     let Some(overlap) = overlap(desired) else {
-        // Former `trusted_roots` stay: backups and clients name that file until they are applied too.
+        // Former `trusted_roots` stay: backups and clients name that file until they are applied
+        // too.
         return Vec::new();
     };
     let former = &overlap.former;

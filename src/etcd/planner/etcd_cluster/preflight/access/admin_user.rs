@@ -1,4 +1,5 @@
-//! Checks of a change to `admin_user`, the etcd user that the provider, backups and timers authenticate as.
+//! Checks of a change to `admin_user`, the etcd user that the provider, backups and timers
+//! authenticate as.
 
 use model::Problems;
 
@@ -10,9 +11,17 @@ pub(crate) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut P
         && state.desired.admin_user.is_none()
         && !members.any(|etcd| etcd.is_authentication_off)
     {
-        problems.error(Config::ADMIN_USER, "admin_user cannot be removed while authentication may be enabled", format!("No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
-                 lose their access. Nothing was changed.", state.desired.name)).hint("Keep admin_user, or first apply enabled = false in the \
-                 cluster's etcd_rbac.");
+        problems
+            .error(
+                Config::ADMIN_USER,
+                "admin_user cannot be removed while authentication may be enabled",
+                format!(
+                    "No member of cluster {} reports that authentication is disabled, so the \
+                     provider, backups and timers could lose their access. Nothing was changed.",
+                    state.desired.name
+                ),
+            )
+            .hint("Keep admin_user, or first apply enabled = false in the cluster's etcd_rbac.");
     }
 }
 
@@ -42,12 +51,7 @@ mod tests {
         for (before, after) in [(desired(3), as_root()), (as_root(), desired(3))] {
             let steps = planned(&after, &observed(&before));
             assert_eq!(steps.lines().count(), 3, "{steps}");
-            assert!(
-                steps
-                    .lines()
-                    .all(|step| step.contains("client certificate")),
-                "{steps}"
-            );
+            assert!(steps.lines().all(|step| step.contains("client certificate")), "{steps}");
             assert_eq!(planned(&after, &observed(&after)), "");
         }
     }
@@ -71,11 +75,7 @@ mod tests {
         let mut facts = observed(&as_root());
         let is_refused = |facts: &Observed| {
             let mut problems = Problems::default();
-            check(
-                &as_root(),
-                &ClusterState::new(&desired(3), facts),
-                &mut problems,
-            );
+            check(&as_root(), &ClusterState::new(&desired(3), facts), &mut problems);
             problems.has_errors()
         };
         assert!(is_refused(&facts));

@@ -58,11 +58,9 @@ pub(crate) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
     let mut roots = Caller::ALL.to_vec();
     roots.retain(|caller| new.of(*caller) == Access::Root);
     let mut lines = Vec::new();
-    for (title, callers) in [
-        ("Gain access", &gains),
-        ("Lose access", &losses),
-        ("Can act as root", &roots),
-    ] {
+    for (title, callers) in
+        [("Gain access", &gains), ("Lose access", &losses), ("Can act as root", &roots)]
+    {
         let labels: Vec<_> = callers.iter().map(|caller| caller.label()).collect();
         lines.extend((!labels.is_empty()).then(|| format!("{title}: {}.", labels.join("; "))));
     }
@@ -75,20 +73,15 @@ pub(crate) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
         gains.push(Caller::Nameless);
     }
     let hints = gains.iter().filter_map(|caller| gain_hint(*caller, new));
-    let hints: Vec<_> = hints
-        .chain(losses.iter().filter_map(|caller| loss_hint(*caller, new)))
-        .collect();
+    let hints: Vec<_> =
+        hints.chain(losses.iter().filter_map(|caller| loss_hint(*caller, new))).collect();
     lines.extend((!hints.is_empty()).then(|| format!("Hint: {}", hints.join(" "))));
     let what = if before.is_some() {
         "changes who has access"
     } else {
         "admits more than its own clients"
     };
-    problems.warning(
-        Path::NONE,
-        format!("Cluster {} {what}", desired.name),
-        lines.join("\n"),
-    );
+    problems.warning(Path::NONE, format!("Cluster {} {what}", desired.name), lines.join("\n"));
 }
 
 /// A caller's access beyond what [`Caller::Anonymous`] already stands for.
@@ -104,18 +97,21 @@ fn own_access(policy: AccessPolicy, caller: Caller) -> Access {
 fn gain_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
     Some(match (caller, policy.admission) {
         (Caller::Member, _) if policy.are_members_root => {
-            "Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one \
-             was ever copied off its host, replace that member first."
+            "Give each service that uses a member's certificate an etcd_client_certificate. \
+             Members keep their keys, so if one was ever copied off its host, replace that member \
+             first."
         }
         (Caller::RevokedClient, _) => {
-            "Keep certificate_revocation until revoked certificates have expired, or rotate the CA first."
+            "Keep certificate_revocation until revoked certificates have expired, or rotate the CA \
+             first."
         }
         (Caller::Nameless, Admission::Constrained) => {
-            "This provider issues no certificate without names. If the cluster trusts an imported or external CA, check that it \
-             has issued none; kubeadm does."
+            "This provider issues no certificate without names. If the cluster trusts an imported \
+             or external CA, check that it has issued none; kubeadm does."
         }
         (Caller::Anonymous, Admission::Password) => {
-            "Keys need a login, but anyone can try passwords and read /metrics, so restrict the port with a firewall."
+            "Keys need a login, but anyone can try passwords and read /metrics, so restrict the \
+             port with a firewall."
         }
         _ => return None,
     })
@@ -124,8 +120,8 @@ fn gain_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
 fn loss_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
     Some(match (caller, policy.admission) {
         (Caller::OwnClient, _) => {
-            "First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver \
-             cannot log in with a password."
+            "First give every client a password in etcd_rbac, and add a user with the role root \
+             for operators. kube-apiserver cannot log in with a password."
         }
         (Caller::PasswordUser, _) => {
             "First give each password user an etcd_client_certificate with an empty common_name."
@@ -165,11 +161,8 @@ mod tests {
             next.has_gateway = bits & 1 != 0;
             next.checks_revocation = bits & 2 != 0;
             next.admin_user = (bits & 4 != 0).then(|| "root".to_owned());
-            next.client_names = if bits & 8 == 0 {
-                ClientNames::Verified
-            } else {
-                ClientNames::Any
-            };
+            next.client_names =
+                if bits & 8 == 0 { ClientNames::Verified } else { ClientNames::Any };
             next.is_password_only = bits & 16 != 0;
         })
     }
@@ -177,26 +170,18 @@ mod tests {
     #[test]
     fn no_change_between_two_combinations_identifies_a_new_caller_unannounced() {
         let all: Vec<_> = (0..32).map(combination).collect();
-        for (before, after) in all
-            .iter()
-            .flat_map(|before| all.iter().map(move |after| (before, after)))
+        for (before, after) in
+            all.iter().flat_map(|before| all.iter().map(move |after| (before, after)))
         {
             let text = announced(Some(before), after);
-            let gains = text
-                .lines()
-                .find(|line| line.starts_with("Gain"))
-                .unwrap_or_default();
+            let gains = text.lines().find(|line| line.starts_with("Gain")).unwrap_or_default();
             for caller in Caller::ALL {
                 let (was, is) = (before.access().of(caller), after.access().of(caller));
                 let exists = caller != Caller::RevokedClient
                     || before.checks_revocation
                     || after.checks_revocation;
                 if exists && is >= Access::User {
-                    assert_eq!(
-                        gains.contains(caller.label()),
-                        is > was,
-                        "{caller:?}: {text}"
-                    );
+                    assert_eq!(gains.contains(caller.label()), is > was, "{caller:?}: {text}");
                 }
             }
         }

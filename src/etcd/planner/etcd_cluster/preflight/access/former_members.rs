@@ -23,18 +23,10 @@ pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
             .and_then(|host| host.certificates.get(&path))
             .filter(|found| found.present);
         let until = certificate.map_or_else(
-            || {
-                format!(
-                    "for up to {} days",
-                    before.certificate_lifetime_s.div_ceil(86_400)
-                )
-            },
+            || format!("for up to {} days", before.certificate_lifetime_s.div_ceil(86_400)),
             |found| format!("until {}", rfc3339(found.not_after_ms)),
         );
-        format!(
-            "The certificates of node {} ({}) are valid {until}.",
-            former.key, former.host
-        )
+        format!("The certificates of node {} ({}) are valid {until}.", former.key, former.host)
     });
     let removed: Vec<String> = removed.collect();
     if removed.is_empty() {
@@ -48,9 +40,21 @@ pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
         Access::Root => ("root", ""),
         Access::User | Access::Rejected => ("a client", ""),
     };
-    problems.warning(NODES, format!("Cluster {}: the certificates of a removed member stay valid", desired.name), format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
-             cannot be revoked, and can be renewed until the CA is rotated.", removed.join(" "))).hint(format!("Erase the disks of an unreachable host, unless only its address has changed. If \
-             the keys may be in other hands, rotate the CA{also}."));
+    problems
+        .warning(
+            NODES,
+            format!("Cluster {}: the certificates of a removed member stay valid", desired.name),
+            format!(
+                "{} The apply deletes the keys and renewal timers on a reachable host. Any other \
+                 copy has access as {rights}, cannot be revoked, and can be renewed until the CA \
+                 is rotated.",
+                removed.join(" ")
+            ),
+        )
+        .hint(format!(
+            "Erase the disks of an unreachable host, unless only its address has changed. If the \
+             keys may be in other hands, rotate the CA{also}."
+        ));
 }
 
 #[cfg(test)]
@@ -72,11 +76,7 @@ mod tests {
                 &ClusterState::new(&desired(count).succeeding(&before), known),
                 &mut problems,
             );
-            problems
-                .0
-                .into_iter()
-                .map(|problem| problem.detail())
-                .collect::<String>()
+            problems.0.into_iter().map(|problem| problem.detail()).collect::<String>()
         };
         assert_eq!(warned(5, &observed(&before)), "");
         assert!(warned(3, &observed(&before)).contains("node 4 (10.0.1.14) are valid until "));

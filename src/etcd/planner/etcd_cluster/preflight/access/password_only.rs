@@ -1,4 +1,5 @@
-//! Keeps members from admitting clients without a certificate while authentication is disabled (ADR 25).
+//! Keeps members from admitting clients without a certificate while authentication is disabled (ADR
+//! 25).
 
 use formats::member::is_password_only;
 use model::{Problem, Problems};
@@ -13,13 +14,15 @@ use crate::{
     name::NodeKey,
 };
 
-/// Refuses a creation or a change that could open the client port of a cluster without authentication.
+/// Refuses a creation or a change that could open the client port of a cluster without
+/// authentication.
 pub(crate) fn check(before: Option<&Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     if let Some(before) =
         before.filter(|before| before.is_password_only != desired.is_password_only)
     {
-        // A failed upgrade is rolled back to the previous configuration, which no check would precede.
+        // A failed upgrade is rolled back to the previous configuration, which no check would
+        // precede.
         let others = [
             (Config::VERSION, before.version != desired.version),
             (Config::ISSUER, before.issuer.name != desired.issuer.name),
@@ -30,12 +33,17 @@ pub(crate) fn check(before: Option<&Desired>, state: &ClusterState<'_>, problems
     if !desired.is_password_only {
         return;
     }
-    if let Some(Problem {
-        cause: why, hint, ..
-    }) = refusal(before, state)
-    {
-        problems.error(ATTRIBUTE, format!("{ATTRIBUTE} requires authentication"), format!("Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
-                 changed.")).hint(hint);
+    if let Some(Problem { cause: why, hint, .. }) = refusal(before, state) {
+        problems
+            .error(
+                ATTRIBUTE,
+                format!("{ATTRIBUTE} requires authentication"),
+                format!(
+                    "Anyone who can reach the client port might be able to read and write all \
+                     keys, because {why}. Nothing was changed."
+                ),
+            )
+            .hint(hint);
     }
 }
 
@@ -44,8 +52,8 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
     let (name, keys) = (&desired.name, || state.nodes());
     let enable_first = |why: String| {
         let hint = format!(
-            "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables authentication. Then set \
-             {ATTRIBUTE} and apply again."
+            "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables \
+             authentication. Then set {ATTRIBUTE} and apply again."
         );
         Some(Problem::refusal(why, hint))
     };
@@ -55,7 +63,8 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
         return enable_first("a new cluster has no users".to_owned());
     }
     let is_switched = before.is_some_and(|before| !before.is_password_only);
-    // After a failed apply, the state does not show which members require certificates, or what was restored on them.
+    // After a failed apply, the state does not show which members require certificates, or what was
+    // restored on them.
     let requires_certificates = |key| {
         let text = state.configuration(key);
         text.is_some_and(|text| !is_password_only(text))
@@ -75,20 +84,15 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
     let existed = |key: &&NodeKey| {
         before.is_some_and(|before| is_switched && before.nodes.contains_key(*key))
     };
-    let lost = keys()
-        .filter(existed)
-        .find(|key| state.host(key).is_none())?;
+    let lost = keys().filter(existed).find(|key| state.host(key).is_none())?;
     Some(Problem::refusal(
-        format!(
-            "{} is unreachable and cannot be checked",
-            desired.label(lost)
-        ),
+        format!("{} is unreachable and cannot be checked", desired.label(lost)),
         format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
     ))
 }
 
-/// Whether the cluster or one of its members is configured to admit clients without a certificate, and a member reports that authentication is
-/// disabled.
+/// Whether the cluster or one of its members is configured to admit clients without a certificate,
+/// and a member reports that authentication is disabled.
 pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
     let mut members = state.statuses();
     // After a failed apply, members may have the mode although the state does not.
@@ -100,16 +104,21 @@ pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
         && members.any(|etcd| etcd.is_authentication_off)
 }
 
-/// Refuses a snapshot that would open the client port. A snapshot that has authentication also has the user root, for
-/// which the helper signs its tokens.
+/// Refuses a snapshot that would open the client port. A snapshot that has authentication also has
+/// the user root, for which the helper signs its tokens.
 pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Problem> {
-    (desired.is_password_only && !has_authentication).then(|| Problem::refusal(format!(
-            "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can reach the client port could read \
-             and write all keys"
-        ), format!(
-            "No data was replaced. Choose a backup with authentication, or remove {ATTRIBUTE} for this restore and set it \
-             again after etcd_rbac has enabled authentication."
-        )))
+    (desired.is_password_only && !has_authentication).then(|| {
+        Problem::refusal(
+            format!(
+                "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can \
+                 reach the client port could read and write all keys"
+            ),
+            format!(
+                "No data was replaced. Choose a backup with authentication, or remove {ATTRIBUTE} \
+                 for this restore and set it again after etcd_rbac has enabled authentication."
+            ),
+        )
+    })
 }
 
 /// Warns at each refresh. An error would block the apply that repairs the cluster.
@@ -117,16 +126,40 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     let name = &desired.name;
     if is_open(state) {
-        problems.warning(ATTRIBUTE, format!("Cluster {name} is unprotected: authentication is disabled"), format!("Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
-                 and change users and roles.", desired.client_port)).hint(format!("Apply the cluster's etcd_rbac now, which enables authentication again. \
-                 If there is none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and check the \
-                 data and the member list."));
+        problems
+            .warning(
+                ATTRIBUTE,
+                format!("Cluster {name} is unprotected: authentication is disabled"),
+                format!(
+                    "Members do not ask for client certificates, so anyone who can reach port {} \
+                     can read and write all keys, and change users and roles.",
+                    desired.client_port
+                ),
+            )
+            .hint(format!(
+                "Apply the cluster's etcd_rbac now, which enables authentication again. If there \
+                 is none, remove {ATTRIBUTE} and apply. Afterwards, change every \
+                 password_version, and check the data and the member list."
+            ));
     }
     for key in state.nodes().filter(|_| desired.is_password_only) {
         let etcd = state.response(key);
         if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
-            problems.warning(ATTRIBUTE, format!("Cluster {name}: {} denies the provider access", desired.label(key)), format!("The member does not run with the key in {} ({}).", desired.token_key_path(key), etcd.denied)).hint(format!("If the plan reports that file as drift, apply \
-                     it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.", names::unit(name, key)));
+            problems
+                .warning(
+                    ATTRIBUTE,
+                    format!("Cluster {name}: {} denies the provider access", desired.label(key)),
+                    format!(
+                        "The member does not run with the key in {} ({}).",
+                        desired.token_key_path(key),
+                        etcd.denied
+                    ),
+                )
+                .hint(format!(
+                    "If the plan reports that file as drift, apply it. If this warning remains, \
+                     run `systemctl restart {}` on the host, for one member at a time.",
+                    names::unit(name, key)
+                ));
         }
     }
 }

@@ -18,7 +18,8 @@ pub struct RestoredAccess {
 }
 
 impl Desired {
-    /// Whether a restore keeps the latest rules. If the provider does not manage them, it may be meant to undo a change of them.
+    /// Whether a restore keeps the latest rules. If the provider does not manage them, it may be
+    /// meant to undo a change of them.
     pub fn keeps_rules(&self) -> bool {
         self.admin_user.is_some()
     }
@@ -28,25 +29,37 @@ impl RestoredAccess {
     /// Sentences for the plan.
     pub fn describe(self, desired: &Desired) -> String {
         let rules = match self.saved_ms {
-            _ if desired.keeps_rules() && self.is_enabled_now => "The cluster keeps its current users, roles and passwords.".to_owned(),
+            _ if desired.keeps_rules() && self.is_enabled_now => {
+                "The cluster keeps its current users, roles and passwords.".to_owned()
+            }
             _ if desired.keeps_rules() && self.is_in_place => {
-                "Unless the members' data has authentication enabled, the users and roles are those of the snapshot.".to_owned()
+                "Unless the members' data has authentication enabled, the users and roles are \
+                 those of the snapshot."
+                    .to_owned()
             }
             Some(at_ms) if desired.keeps_rules() => {
-                format!("Users, roles and passwords are those saved at {}, unless the snapshot has later ones.", rfc3339(at_ms))
+                format!(
+                    "Users, roles and passwords are those saved at {}, unless the snapshot has \
+                     later ones.",
+                    rfc3339(at_ms)
+                )
             }
-            _ => "The users and roles, and whether authentication is enabled, are those of the snapshot.".to_owned(),
+            _ => "The users and roles, and whether authentication is enabled, are those of the \
+                  snapshot."
+                .to_owned(),
         };
         match (self.is_in_place, desired.checks_revocation, self.revoked) {
             (true, ..) | (_, false, 0) => rules,
             (_, false, count) => format!(
-                "{rules} Without certificate_revocation, revoked certificates ({count}) are accepted again."
+                "{rules} Without certificate_revocation, revoked certificates ({count}) are \
+                 accepted again."
             ),
             (_, true, count) if self.has_record => {
                 format!("{rules} Revocations that stay in effect: {count}.")
             }
             (_, true, count) => format!(
-                "{rules} Known revocations: {count}. A certificate that was revoked later is accepted again."
+                "{rules} Known revocations: {count}. A certificate that was revoked later is \
+                 accepted again."
             ),
         }
     }

@@ -17,7 +17,8 @@ use crate::{
 
 /// Whether an interrupted rotation left some member trusting only a CA other than the configured
 /// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
-/// during the rotation. An empty host trusts no CA, so it then suffices that half of the remaining members do.
+/// during the rotation. An empty host trusts no CA, so it then suffices that half of the remaining
+/// members do.
 pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     let path = |key: &NodeKey| peer_roots(state, key);
@@ -49,8 +50,7 @@ pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
             .error(
                 Config::TRUSTED_ROOTS,
                 "trusted_roots cannot be set during a takeover",
-                "The members still use the certificates of the previous tool. Nothing was \
-             changed.",
+                "The members still use the certificates of the previous tool. Nothing was changed.",
             )
             .hint("Remove take_over and apply, then set trusted_roots.");
     }
@@ -70,13 +70,13 @@ pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
                 "trusted_roots and the CA cannot change in one apply",
                 format!(
                     "Some members of {} have not loaded these trusted_roots yet. Nothing was \
-                 changed.",
+                     changed.",
                     desired.name
                 ),
             )
             .hint(format!(
-                "Apply with {} as the issuer first, then change the issuer. If \
-                 that CA is lost, remove trusted_roots.",
+                "Apply with {} as the issuer first, then change the issuer. If that CA is lost, \
+                 remove trusted_roots.",
                 former.name
             ));
     }
@@ -106,17 +106,40 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
     };
-    problems.warning(Config::ISSUER, format!(
-            "Cluster {} will be unavailable for a few seconds at each restart",
-            desired.name
-        ), format!("{} of {members} members are available, and quorum requires {}. Each restarts up to \
-             twice, one at a time. No acknowledged write is lost.", members - exceptions.without.len(), Quorum::of(members).size())).hint(format!("If {former} can still \
-             issue certificates, {hint} before this change to avoid the downtime."));
+    problems
+        .warning(
+            Config::ISSUER,
+            format!(
+                "Cluster {} will be unavailable for a few seconds at each restart",
+                desired.name
+            ),
+            format!(
+                "{} of {members} members are available, and quorum requires {}. Each restarts up \
+                 to twice, one at a time. No acknowledged write is lost.",
+                members - exceptions.without.len(),
+                Quorum::of(members).size()
+            ),
+        )
+        .hint(format!(
+            "If {former} can still issue certificates, {hint} before this change to avoid the \
+             downtime."
+        ));
 }
 
 fn warn_of_full_restart(desired: &Desired, former: &str, problems: &mut Problems) {
-    problems.warning(Config::ISSUER, format!("Cluster {} will be unavailable while all members restart", desired.name), format!("Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
-             The apply gives all of them certificates from {}, and restarts them together. No acknowledged write is \
-             lost.", desired.issuer.name)).hint(format!("If {former} can still issue certificates, apply with it as the issuer first. That repairs the \
-             certificates and avoids the outage."));
+    problems
+        .warning(
+            Config::ISSUER,
+            format!("Cluster {} will be unavailable while all members restart", desired.name),
+            format!(
+                "Too few members have usable certificates to form a quorum after a restart, so \
+                 they cannot restart one at a time. The apply gives all of them certificates from \
+                 {}, and restarts them together. No acknowledged write is lost.",
+                desired.issuer.name
+            ),
+        )
+        .hint(format!(
+            "If {former} can still issue certificates, apply with it as the issuer first. That \
+             repairs the certificates and avoids the outage."
+        ));
 }

@@ -25,14 +25,19 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
                 ),
             )
             .hint(format!(
-                "Set \
-                 name = \"{}\" again, or create a second cluster and migrate the data.",
+                "Set name = \"{}\" again, or create a second cluster and migrate the data.",
                 prior.name
             ));
     }
     if prior.certificate_domain != desired.certificate_domain {
-        problems.error(Config::CERTIFICATE_DOMAIN, "certificate_domain cannot change", "It is part of the name that members require of each other and of every client. Nothing was changed.").hint("Restore \
-             the previous value, or create a second cluster and migrate the data.");
+        problems
+            .error(
+                Config::CERTIFICATE_DOMAIN,
+                "certificate_domain cannot change",
+                "It is part of the name that members require of each other and of every client. \
+                 Nothing was changed.",
+            )
+            .hint("Restore the previous value, or create a second cluster and migrate the data.");
     }
     for (attribute, path) in prior.directories.other_than(&desired.directories) {
         problems
@@ -60,10 +65,7 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
     let others = [
         (Config::VERSION, prior.version != desired.version),
         (NODES, prior.nodes != desired.nodes),
-        (
-            Config::CLIENT_PORT,
-            prior.client_port != desired.client_port,
-        ),
+        (Config::CLIENT_PORT, prior.client_port != desired.client_port),
         (Config::PEER_PORT, prior.peer_port != desired.peer_port),
         (Config::USER, prior.user != desired.user),
         (Config::RESTORE, desired.has_new_restore()),
@@ -79,21 +81,18 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
     problems
         .warning(
             Config::ISSUER,
+            format!("Cluster {} will rotate its CA from {old} to {new}", prior.name),
             format!(
-                "Cluster {} will rotate its CA from {old} to {new}",
-                prior.name
-            ),
-            format!(
-                "Clients on other hosts are rejected until they have the root certificate of {new} \
-             and client certificates from it. An etcd_client_certificate receives both at the end \
-             of this apply. To avoid the interruption, first apply trusted_roots with the roots \
-             of both CAs."
+                "Clients on other hosts are rejected until they have the root certificate of \
+                 {new} and client certificates from it. An etcd_client_certificate receives both \
+                 at the end of this apply. To avoid the interruption, first apply trusted_roots \
+                 with the roots of both CAs."
             ),
         )
         .hint(format!(
-            "If {new} is only a placeholder, such as a value from \
-             Terragrunt's mock_outputs, apply the unit of the CA {old} first. A refused destroy \
-             removes that unit's outputs, and an apply restores them."
+            "If {new} is only a placeholder, such as a value from Terragrunt's mock_outputs, \
+             apply the unit of the CA {old} first. A refused destroy removes that unit's outputs, \
+             and an apply restores them."
         ));
 }
 

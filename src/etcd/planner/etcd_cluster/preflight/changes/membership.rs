@@ -36,26 +36,55 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         && desired.restore_trigger() != before.restore_trigger()
         && !forces_new_cluster(before, desired);
     if let Some(removed) = former.first().filter(|_| is_restored) {
-        problems.error(Config::RESTORE, "Members cannot be removed during a restore", format!("Node \"{}\" would be removed and keep its old data while the others are restored \
-                 from the backup. Nothing was changed.", removed.key)).hint("Restore first with nodes unchanged, \
-                 and list the nodes whose hosts are lost in gone_nodes.");
+        problems
+            .error(
+                Config::RESTORE,
+                "Members cannot be removed during a restore",
+                format!(
+                    "Node \"{}\" would be removed and keep its old data while the others are \
+                     restored from the backup. Nothing was changed.",
+                    removed.key
+                ),
+            )
+            .hint(
+                "Restore first with nodes unchanged, and list the nodes whose hosts are lost in \
+                 gone_nodes.",
+            );
     }
     let replaced = former.len().min(joining.nodes.len());
     let tolerance = Quorum::of(before.nodes.len()).fault_tolerance();
     let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
     let are_there = moves.len() == replaced && moves.iter().all(is_named);
     if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
-        problems.error(NODES, format!("{replaced} members would be replaced at once"), format!("A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
-                 destroy the old machines. Nothing was changed.", before.nodes.len())).hint("Replace one member per \
-                 apply. Alternatively, if the old machines keep running until a later apply, set \
-                 machine in these nodes to the IDs of the new machines. The members then move one \
-                 at a time.");
+        problems
+            .error(
+                NODES,
+                format!("{replaced} members would be replaced at once"),
+                format!(
+                    "A cluster of {} members tolerates the loss of {tolerance}, and this apply \
+                     might destroy the old machines. Nothing was changed.",
+                    before.nodes.len()
+                ),
+            )
+            .hint(
+                "Replace one member per apply. Alternatively, if the old machines keep running \
+                 until a later apply, set machine in these nodes to the IDs of the new machines. \
+                 The members then move one at a time.",
+            );
     }
     let only_moved = moved(before, desired, &moves);
     if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
-        problems.error(NODES, "Moving several members requires a separate apply", format!("{} members would move to other machines, and the configuration has other changes \
-                 too. Nothing was changed.", moves.len())).hint("Apply the moves and the other changes \
-                 separately.");
+        problems
+            .error(
+                NODES,
+                "Moving several members requires a separate apply",
+                format!(
+                    "{} members would move to other machines, and the configuration has other \
+                     changes too. Nothing was changed.",
+                    moves.len()
+                ),
+            )
+            .hint("Apply the moves and the other changes separately.");
     }
     for (key, node) in &joining.nodes {
         let on_its_host = |former: &&Former| {
@@ -63,8 +92,17 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
             was.address == node.address || was.host == node.host
         };
         if let Some(former) = former.iter().find(on_its_host) {
-            problems.error(NODES.key(key.as_str()), format!("Node \"{}\" cannot be renamed", former.key), format!("The node key is a permanent part of unit names and paths on {}. Nothing was \
-                     changed.", node.host)).hint(format!("Change the key back to \"{}\".", former.key));
+            problems
+                .error(
+                    NODES.key(key.as_str()),
+                    format!("Node \"{}\" cannot be renamed", former.key),
+                    format!(
+                        "The node key is a permanent part of unit names and paths on {}. Nothing \
+                         was changed.",
+                        node.host
+                    ),
+                )
+                .hint(format!("Change the key back to \"{}\".", former.key));
         }
     }
 }

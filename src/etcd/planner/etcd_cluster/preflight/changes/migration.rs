@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm and of the packages.
+/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm
+/// and of the packages.
 pub fn old_data_paths() -> [String; 2] {
     ["member", "default/member"].map(|path| format!("{}/{path}", names::HOME))
 }
@@ -31,9 +32,16 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
         return;
     }
     if desired.migration.are_clients_moved {
-        problems.error(Config::CLIENTS_MOVED, "clients_moved cannot be set before the members have joined", "Clients cannot use the new members yet. Nothing was changed.").hint("Apply without \
-             clients_moved, move the clients, and then set it. If the old cluster no longer exists, \
-             also remove join_endpoints.");
+        problems
+            .error(
+                Config::CLIENTS_MOVED,
+                "clients_moved cannot be set before the members have joined",
+                "Clients cannot use the new members yet. Nothing was changed.",
+            )
+            .hint(
+                "Apply without clients_moved, move the clients, and then set it. If the old \
+                 cluster no longer exists, also remove join_endpoints.",
+            );
     }
     check_directories(state, problems);
     if desired.migration.is_plaintext() && !desired.has_gateway {
@@ -43,10 +51,7 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
                 "The new members will not serve the HTTP gateway",
                 "etcd serves it by default, and clients such as Patroni and APISIX need it.",
             )
-            .hint(
-                "Set \
-             http_gateway = true if any client does.",
-            );
+            .hint("Set http_gateway = true if any client does.");
     }
     // With TLS, the hosts can query the old members only once they have certificates.
     if state.old_responses().next().is_some()
@@ -68,8 +73,8 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
              auto_compaction_retention applies to the whole cluster.",
         )
         .hint(format!(
-            "Once `status` is ready, give \
-             all clients these endpoints, then set clients_moved = true:\n  {}",
+            "Once `status` is ready, give all clients these endpoints, then set clients_moved = \
+             true:\n  {}",
             desired.endpoints_for_old_clients().join(",")
         ));
     warn_of_mixed_versions(state, problems);
@@ -78,9 +83,21 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
 /// The helper withholds these requests, but cannot stop other clients from sending them.
 fn warn_of_mixed_versions(state: &ClusterState<'_>, problems: &mut Problems) {
     if may_mix_versions(state) {
-        problems.warning(Config::JOIN_ENDPOINTS, format!("Cluster {}: some requests harm old members that run etcd 3.4", state.desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
-             quorum. A password that is set through a new member is empty on all 3.4 members.").hint("While an old member \
-             runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.");
+        problems
+            .warning(
+                Config::JOIN_ENDPOINTS,
+                format!(
+                    "Cluster {}: some requests harm old members that run etcd 3.4",
+                    state.desired.name
+                ),
+                "Sent to a new member, `etcdctl auth status` crashes every member older than \
+                 3.4.31, and the cluster loses quorum. A password that is set through a new \
+                 member is empty on all 3.4 members.",
+            )
+            .hint(
+                "While an old member runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or \
+                 clients that send those requests.",
+            );
     }
 }
 
@@ -95,9 +112,18 @@ fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
             continue;
         };
         if let Some(attribute) = attribute_in_home(state.desired) {
-            problems.error(attribute, format!("{} on {} holds another member's data", names::HOME, node.host), format!("{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
-                     also delete the data of the new one. Nothing was changed.")).hint(format!("Set {attribute} \
-                     to a directory outside it, such as \"/var/lib/etcd-members\"."));
+            problems
+                .error(
+                    attribute,
+                    format!("{} on {} holds another member's data", names::HOME, node.host),
+                    format!(
+                        "{path} exists. Cleaning up that member, for example with `kubeadm \
+                         reset`, would also delete the data of the new one. Nothing was changed."
+                    ),
+                )
+                .hint(format!(
+                    "Set {attribute} to a directory outside it, such as \"/var/lib/etcd-members\"."
+                ));
         }
     }
 }
@@ -119,8 +145,8 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
         (true, false) if !was.are_clients_moved => refuse(
             Config::JOIN_ENDPOINTS,
             "The migration is not finished",
-            "Keep join_endpoints, set clients_moved = true and apply. To roll back instead, destroy \
-             this resource.",
+            "Keep join_endpoints, set clients_moved = true and apply. To roll back instead, \
+             destroy this resource.",
         ),
         (_, false) => {}
         (true, true) if was.are_clients_moved && !now.are_clients_moved => refuse(
@@ -138,7 +164,8 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
     }
 }
 
-/// Refuses a confirmation that no client can have acted on. Otherwise one apply would join and remove the old members.
+/// Refuses a confirmation that no client can have acted on. Otherwise one apply would join and
+/// remove the old members.
 pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Problems) {
     // Without the member list, the plan announces neither a join nor a removal.
     if state.desired.change.is_cutover && state.members().is_some() && !has_joined(state) {
@@ -149,8 +176,8 @@ pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Proble
                 "Not all nodes are voters in the member list. Nothing was changed.",
             )
             .hint(
-                "Apply without \
-             clients_moved until `status` is ready, move the clients, and then set it.",
+                "Apply without clients_moved until `status` is ready, move the clients, and then \
+                 set it.",
             );
     }
 }
@@ -163,10 +190,7 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
     let is_readdressed = !change.former_places.is_empty() && !has_other_ports;
     let changed = [
         (NODES, changes_members || is_readdressed),
-        (
-            Config::CLIENT_PORT,
-            before.client_port != desired.client_port,
-        ),
+        (Config::CLIENT_PORT, before.client_port != desired.client_port),
         (Config::PEER_PORT, before.peer_port != desired.peer_port),
         (Config::VERSION, before.version != desired.version),
         (Config::ISSUER, before.issuer.name != desired.issuer.name),
@@ -182,22 +206,28 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
                 "Nothing was changed.",
             )
             .hint(
-                "Finish the migration with clients_moved = true first, or \
-             roll it back by destroying this resource.",
+                "Finish the migration with clients_moved = true first, or roll it back by \
+                 destroying this resource.",
             );
     }
     let has_other_endpoints = before.migration.endpoints != desired.migration.endpoints;
     problems.reject_combined_changes(
         "clients_moved",
         "Apply the two changes separately, clients_moved last. Nothing was changed.",
-        [(
-            Config::JOIN_ENDPOINTS,
-            change.is_cutover && has_other_endpoints,
-        )],
+        [(Config::JOIN_ENDPOINTS, change.is_cutover && has_other_endpoints)],
     );
     if change.is_cutover {
-        problems.warning(Config::CLIENTS_MOVED, format!("The old members of cluster {} will be removed", desired.name), "They stop serving clients, and the migration cannot be rolled back after the first \
-                 removal.").hint(format!("Before you apply, make sure that all clients use these endpoints:\n  {}", desired.endpoints_for_old_clients().join(",")));
+        problems
+            .warning(
+                Config::CLIENTS_MOVED,
+                format!("The old members of cluster {} will be removed", desired.name),
+                "They stop serving clients, and the migration cannot be rolled back after the \
+                 first removal.",
+            )
+            .hint(format!(
+                "Before you apply, make sure that all clients use these endpoints:\n  {}",
+                desired.endpoints_for_old_clients().join(",")
+            ));
     }
 }
 
@@ -206,8 +236,14 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
     let was = before.and_then(|before| before.migration.plaintext_client_port);
     let now = desired.migration.plaintext_client_port;
     if now.is_some() && now != was && !desired.migration.is_plaintext() {
-        problems.error(Config::PLAINTEXT_CLIENT_PORT, "plaintext_client_port needs join_endpoints without TLS", "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
-             changed.").hint("Remove the attribute, or restore its previous value.");
+        problems
+            .error(
+                Config::PLAINTEXT_CLIENT_PORT,
+                "plaintext_client_port needs join_endpoints without TLS",
+                "It can be opened or changed only while a cluster without TLS is migrated. \
+                 Nothing was changed.",
+            )
+            .hint("Remove the attribute, or restore its previous value.");
     }
     if let Some(port) = was.filter(|_| now != was) {
         problems
@@ -216,15 +252,12 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
                 format!("Port {port} of cluster {} will close", desired.name),
                 "Each member stops serving it when it restarts.",
             )
-            .hint(
-                "Before you apply, move all clients to \
-             `endpoints`.",
-            );
+            .hint("Before you apply, move all clients to `endpoints`.");
     }
 }
 
-/// Warns, at every refresh, about each stage that is still to come. A refresh sees only the state, so each
-/// text must also be true when the configuration already has the next stage.
+/// Warns, at every refresh, about each stage that is still to come. A refresh sees only the state,
+/// so each text must also be true when the configuration already has the next stage.
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
@@ -233,16 +266,16 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         let (detail, hint) = if !has_joined {
             (
                 "Not all nodes are known to be voters.",
-                "Do not move clients yet. Apply to finish the \
-             joins, or destroy this resource to roll back."
+                "Do not move clients yet. Apply to finish the joins, or destroy this resource to \
+                 roll back."
                     .to_owned(),
             )
         } else if may_have_old_members(state) {
             (
                 "The old members remain, and count toward the quorum.",
                 format!(
-                    "An apply with clients_moved = true removes them. Before that apply, all clients must use these \
-                 endpoints:\n  {}",
+                    "An apply with clients_moved = true removes them. Before that apply, all \
+                     clients must use these endpoints:\n  {}",
                     desired.endpoints_for_old_clients().join(",")
                 ),
             )
@@ -252,15 +285,9 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
                 "An apply with clients_moved = true completes this stage.".to_owned(),
             )
         };
-        let progress = if has_joined {
-            "is in progress"
-        } else {
-            "waits for nodes to join"
-        };
+        let progress = if has_joined { "is in progress" } else { "waits for nodes to join" };
         let summary = format!("{what}: the migration {progress}");
-        problems
-            .warning(Config::JOIN_ENDPOINTS, summary, detail)
-            .hint(hint);
+        problems.warning(Config::JOIN_ENDPOINTS, summary, detail).hint(hint);
         warn_of_mixed_versions(state, problems);
     } else if migration.is_plaintext() {
         problems.warning(
@@ -270,8 +297,17 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         );
     }
     if let Some(port) = migration.plaintext_client_port {
-        problems.warning(Config::PLAINTEXT_CLIENT_PORT, format!("{what} serves clients without TLS on port {port}"), "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
-             member can return errors for several seconds, so pause Patroni during restarts.").hint("An apply without plaintext_client_port closes the port. Before that apply, all clients must use \
-             `endpoints`.");
+        problems
+            .warning(
+                Config::PLAINTEXT_CLIENT_PORT,
+                format!("{what} serves clients without TLS on port {port}"),
+                "That port requires no certificate. While it is open, the HTTP gateway of a \
+                 restarting member can return errors for several seconds, so pause Patroni during \
+                 restarts.",
+            )
+            .hint(
+                "An apply without plaintext_client_port closes the port. Before that apply, all \
+                 clients must use `endpoints`.",
+            );
     }
 }

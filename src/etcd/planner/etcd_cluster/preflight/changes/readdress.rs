@@ -28,11 +28,12 @@ use crate::{
     name::NodeKey,
 };
 
-const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been updated. Apply the new \
-    ports and addresses first, then this change. Nothing was changed.";
+const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been \
+                             updated. Apply the new ports and addresses first, then this change. \
+                             Nothing was changed.";
 
-/// Refuses other members together with new ports or addresses. Only a lost host may go while machines have lost their
-/// addresses, because neither change can finish without the other.
+/// Refuses other members together with new ports or addresses. Only a lost host may go while
+/// machines have lost their addresses, because neither change can finish without the other.
 pub(crate) fn refuse_other_members(
     before: &Desired,
     state: &ClusterState<'_>,
@@ -43,10 +44,7 @@ pub(crate) fn refuse_other_members(
     let is_forced = places.keys().any(|key| has_lost_address(state, key));
     let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && state.host(key).is_none();
     let is_combined = !places.is_empty()
-        && !leaving
-            .iter()
-            .chain(joining(before, desired).nodes.keys())
-            .all(is_lost);
+        && !leaving.iter().chain(joining(before, desired).nodes.keys()).all(is_lost);
     problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, [(NODES, is_combined)]);
 }
 
@@ -57,10 +55,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         return;
     }
     let is_restored = before.restore_trigger() != desired.restore_trigger();
-    let others = [
-        (Config::VERSION, before.version != desired.version),
-        (Config::RESTORE, is_restored),
-    ];
+    let others =
+        [(Config::VERSION, before.version != desired.version), (Config::RESTORE, is_restored)];
     problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
     for (key, _, now) in staying(before, desired) {
         let url = desired.peer_url(now);
@@ -71,11 +67,11 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
                     NODES.key(key.as_str()),
                     format!("{url} is the current peer URL of node \"{other}\""),
                     "Members are updated one at a time, and two members cannot share a peer URL. \
-                 Nothing was changed.",
+                     Nothing was changed.",
                 )
                 .hint(
-                    "Also change peer_port, or give the nodes names in \
-                 advertise. A later apply can revert that.",
+                    "Also change peer_port, or give the nodes names in advertise. A later apply \
+                     can revert that.",
                 );
         }
     }
@@ -89,21 +85,18 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         problems
             .warning(
                 Config::CLIENT_PORT,
-                format!(
-                    "The client endpoints of cluster {} will change",
-                    desired.name
-                ),
+                format!("The client endpoints of cluster {} will change", desired.name),
                 "Each member stops serving its old endpoint when it restarts.",
             )
             .hint(format!(
-                "Before you \
-                 apply, give both the old and the new endpoints to all clients outside this \
-                 configuration, such as Kubernetes API servers:\n  {all}"
+                "Before you apply, give both the old and the new endpoints to all clients outside \
+                 this configuration, such as Kubernetes API servers:\n  {all}"
             ));
     }
 }
 
-/// Refuses to start a member at a new address while it may still run on another machine. It would vote twice.
+/// Refuses to start a member at a new address while it may still run on another machine. It would
+/// vote twice.
 pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     for (key, former) in &desired.change.former_places {
@@ -113,8 +106,20 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problem
             && former_peer_ports(desired).contains(&port)
             && hosts.any(|host| host.accepted.contains(&port))
         {
-            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("The member of node \"{key}\" may still run at its previous address"), format!("{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.", desired.nodes[key].host)).hint("Stop what \
-                     listens there, or replace the member by giving the node an empty machine.");
+            problems
+                .error(
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                    format!("The member of node \"{key}\" may still run at its previous address"),
+                    format!(
+                        "{port} accepts connections, so {} may be a clone of its machine. Nothing \
+                         was changed.",
+                        desired.nodes[key].host
+                    ),
+                )
+                .hint(
+                    "Stop what listens there, or replace the member by giving the node an empty \
+                     machine.",
+                );
         }
     }
 }

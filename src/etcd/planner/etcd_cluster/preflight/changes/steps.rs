@@ -1,4 +1,5 @@
-//! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
+//! Checks of the steps that a change would take, so that the plan reports what the apply would run
+//! into.
 
 use crate::{
     config::node::NODES,
@@ -53,15 +54,14 @@ pub(crate) fn check(view: &View<Desired>, state: &ClusterState<'_>, problems: &m
     check_joins(&state, &plan, &mut refusals);
     check_originals(&state, &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
-    let is_unchanged = view
-        .before
-        .as_ref()
-        .is_some_and(|before| !before.is_other(desired));
+    let is_unchanged = view.before.as_ref().is_some_and(|before| !before.is_other(desired));
     for mut refusal in refusals.0 {
         if is_unchanged && view.stores_settings_only {
             refusal.severity = Severity::Warning;
         } else if is_unchanged {
-            refusal.add_line("To destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
+            refusal.add_line(
+                "To destroy the cluster instead, set forget_unreachable = true, which turns this \
+                 error into a warning.",
             );
         }
         problems.0.push(refusal);
@@ -79,8 +79,14 @@ fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problem
         && is_affected
         && plan.steps.iter().any(forces)
     {
-        problems.warning(Config::VERSION, format!("Recovery from quorum loss can fail with etcd {runs}"), "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
-                 quorum or keeps the other nodes from joining.").hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
+        problems
+            .warning(
+                Config::VERSION,
+                format!("Recovery from quorum loss can fail with etcd {runs}"),
+                "In this release, force-new-cluster can leave old members or learners in the \
+                 member list, which prevents quorum or keeps the other nodes from joining.",
+            )
+            .hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
     }
 }
 
@@ -98,24 +104,19 @@ fn check_root_role(
         problems
             .error(
                 Path::NONE,
-                format!(
-                    "Cluster {}: this change needs the etcd role root",
-                    preview.desired.name
-                ),
+                format!("Cluster {}: this change needs the etcd role root", preview.desired.name),
                 format!("The apply cannot {action}: {why}. Nothing was changed."),
             )
-            .hint(format!(
-                "As an etcd user with the role root, {hint}. \
-                 {GRANT_CAVEAT}"
-            ));
+            .hint(format!("As an etcd user with the role root, {hint}. {GRANT_CAVEAT}"));
     }
 }
 
-/// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
-/// restore quorum has none.
+/// The first action of a change that needs the role. The role cannot be granted without quorum, so
+/// a change that may restore quorum has none.
 fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
     if state.members().is_none() {
-        // Some releases report even their health only to that role, and then every disruptive step is blocked.
+        // Some releases report even their health only to that role, and then every disruptive step
+        // is blocked.
         let mut hosts = state.nodes().filter_map(|key| state.response(key));
         let is_hidden = hosts.any(EtcdFact::hides_status);
         let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
@@ -128,9 +129,7 @@ fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> 
         etcd.denied.clear();
     }
     let needs_role = |step: &Step| match step {
-        Step::PromoteLearner { node, .. } => {
-            !matches!(state.standing(node), Standing::Voter(_))
-        }
+        Step::PromoteLearner { node, .. } => !matches!(state.standing(node), Standing::Voter(_)),
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }
         | Step::RetireMember { .. }
@@ -142,13 +141,30 @@ fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> 
         | Step::Compact { .. }
         | Step::Disarm { .. }
         | Step::DisarmCorrupt { .. } => true,
-        Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallBinaries { .. } | Step::IssueCertificate { .. }
- | Step::WriteFiles { .. } | Step::EnableUnits { .. } | Step::RestoreMembers { .. } | Step::ForceNewCluster { .. } | Step::KeepCertificates { .. }
- | Step::Adopt { .. } | Step::RetireJob { .. } | Step::TakeOver { .. } | Step::StartMembers { .. } | Step::AwaitHealthy { .. } | Step::FinishBootstrap { .. }
- | Step::RestartMember { .. } | Step::Reconnect { .. }
-        | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }
- // Without the role the step is left out, and a leader that stops hands over by itself.
- | Step::MoveLeader { .. } => false,
+        // Without the role, `MoveLeader` is left out, and a leader that stops hands over by itself.
+        Step::PrepareHost { .. }
+        | Step::InstallTmpfilesRule { .. }
+        | Step::InstallBinaries { .. }
+        | Step::IssueCertificate { .. }
+        | Step::WriteFiles { .. }
+        | Step::EnableUnits { .. }
+        | Step::RestoreMembers { .. }
+        | Step::ForceNewCluster { .. }
+        | Step::KeepCertificates { .. }
+        | Step::Adopt { .. }
+        | Step::RetireJob { .. }
+        | Step::TakeOver { .. }
+        | Step::StartMembers { .. }
+        | Step::AwaitHealthy { .. }
+        | Step::FinishBootstrap { .. }
+        | Step::RestartMember { .. }
+        | Step::Reconnect { .. }
+        | Step::RestartTogether { .. }
+        | Step::StopMember { .. }
+        | Step::SetDataAside { .. }
+        | Step::ChangeDisks { .. }
+        | Step::ClaimCreation { .. }
+        | Step::MoveLeader { .. } => false,
     };
     let step = permitted.plan().steps.into_iter().find(needs_role);
     step.map(|step| step.to_string()).or_else(|| {
@@ -157,7 +173,8 @@ fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> 
     })
 }
 
-/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
+/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in
+/// `etcdserver/server.go`).
 fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
     if state.members().is_none() {
         return;
@@ -168,13 +185,7 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
     let mut voters = state.voters().clone();
     // An apply removes all members that have lost their data before it adds one.
     for step in &plan.steps {
-        if matches!(
-            step,
-            Step::RemoveMember {
-                why: Removal::Lost,
-                ..
-            }
-        ) {
+        if matches!(step, Step::RemoveMember { why: Removal::Lost, .. }) {
             voters.apply(step);
         }
     }
@@ -184,37 +195,52 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
             continue;
         };
         let (healthy, total) = (voters.healthy(), voters.total());
-        let needed = if strict.is_some() || total == 1 {
-            total
-        } else {
-            Quorum::of(total + 1).size()
-        };
+        let needed =
+            if strict.is_some() || total == 1 { total } else { Quorum::of(total + 1).size() };
         if healthy >= needed {
             continue;
         }
         let rule = strict.map_or_else(
-            || format!("etcd adds a member only while {needed} are healthy, which is a quorum of the larger cluster"),
+            || {
+                format!(
+                    "etcd adds a member only while {needed} are healthy, which is a quorum of the \
+                     larger cluster"
+                )
+            },
             |version| format!("etcd {version} adds a member only while all are healthy"),
         );
         let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
-        problems.error(NODES.key(node.as_str()), format!(
-                "Cluster {}: too many members are down to add {}",
-                state.desired.name,
-                state.desired.label(node)
-            ), format!("{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
-                 changed.", facts.join("; "))).hint("Bring the unhealthy members back first. If a host is permanently \
-                 lost, remove its node or give it another host.");
+        problems
+            .error(
+                NODES.key(node.as_str()),
+                format!(
+                    "Cluster {}: too many members are down to add {}",
+                    state.desired.name,
+                    state.desired.label(node)
+                ),
+                format!(
+                    "{healthy} of {total} voting members are known to be healthy, and {}. Nothing \
+                     was changed.",
+                    facts.join("; ")
+                ),
+            )
+            .hint(
+                "Bring the unhealthy members back first. If a host is permanently lost, remove \
+                 its node or give it another host.",
+            );
         return;
     }
 }
 
-/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed this to a quorum.
+/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed
+/// this to a quorum.
 fn needs_all_voters(version: &Version) -> bool {
     matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
 }
 
-/// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.
+/// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have
+/// some.
 fn warn_no_tolerance(
     view: &View<Desired>,
     state: &ClusterState<'_>,
@@ -226,12 +252,20 @@ fn warn_no_tolerance(
     let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
         let current = view.before.as_ref().unwrap_or(desired);
-        problems.warning(NODES, format!(
-                "Cluster {} is degraded and tolerates no further failure during this change",
-                desired.name
-            ), format!("{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
-                 quorum until one of them is back.", status(&ClusterState::new(current, &view.known)))).hint("Repair or replace the unhealthy members first, unless this \
-                 change is urgent.");
+        problems
+            .warning(
+                NODES,
+                format!(
+                    "Cluster {} is degraded and tolerates no further failure during this change",
+                    desired.name
+                ),
+                format!(
+                    "{}. The apply stops one healthy member at a time. If another member fails \
+                     meanwhile, the cluster loses quorum until one of them is back.",
+                    status(&ClusterState::new(current, &view.known))
+                ),
+            )
+            .hint("Repair or replace the unhealthy members first, unless this change is urgent.");
     }
 }
 

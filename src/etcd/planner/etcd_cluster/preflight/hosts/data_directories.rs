@@ -33,11 +33,11 @@ pub(crate) fn refuse(
                 attribute,
                 format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
                 "Each member replicates its data from the others after the move. Nothing was \
-             changed.",
+                 changed.",
             )
             .hint(
-                "Add nodes first, or restore a snapshot into a new cluster that uses \
-             these directories.",
+                "Add nodes first, or restore a snapshot into a new cluster that uses these \
+                 directories.",
             );
     }
     let others = [
@@ -89,8 +89,8 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
                          replace the data. Nothing was changed.",
                     )
                     .hint(format!(
-                        "Choose another directory, \
-                         or run `chown root {path} && chmod 755 {path}` on the host."
+                        "Choose another directory, or run `chown root {path} && chmod 755 {path}` \
+                         on the host."
                     ));
             }
         }

@@ -12,9 +12,8 @@ use crate::{
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     for (key, node) in &state.desired.nodes {
         let name = &node.advertise;
-        let mapped = state
-            .host(key)
-            .and_then(|host| host.loopback_names.get(&name.to_ascii_lowercase()));
+        let mapped =
+            state.host(key).and_then(|host| host.loopback_names.get(&name.to_ascii_lowercase()));
         let Some(mapped) = mapped.filter(|to| **to != address::loopback(node.address).to_string())
         else {
             continue;
@@ -25,15 +24,11 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
                 format!("{name} resolves to {mapped} on {}", node.host),
                 format!(
                     "The host's /etc/hosts maps the name to an address that the member does not \
-                 listen on, so local clients cannot connect to {}.",
+                     listen on, so local clients cannot connect to {}.",
                     state.desired.client_url(node)
                 ),
             )
-            .hint(format!(
-                "In /etc/hosts on {}, \
-                 map {name} to {}.",
-                node.host, node.address
-            ));
+            .hint(format!("In /etc/hosts on {}, map {name} to {}.", node.host, node.address));
     }
 }
 

@@ -74,10 +74,7 @@ mod tests {
     fn distinguishes_a_lost_ledger_from_an_empty_host() {
         let desired = desired(3);
         let mut facts = observed(&desired);
-        assert_eq!(
-            forgotten(&ClusterState::new(&desired, &facts)),
-            [] as [&NodeKey; 0]
-        );
+        assert_eq!(forgotten(&ClusterState::new(&desired, &facts)), [] as [&NodeKey; 0]);
         lose(&mut facts, "1");
         *host_mut(&mut facts, "2") = bare(&desired, &key("2"));
         let host = host_mut(&mut facts, "3");
@@ -91,19 +88,13 @@ mod tests {
             file.owner.clear();
         }
         assert_eq!(forgotten(&ClusterState::new(&desired, &facts)), [&key("3")]);
-        assert_eq!(
-            orphaned(&ClusterState::new(&desired, &facts)),
-            [] as [&NodeKey; 0]
-        );
+        assert_eq!(orphaned(&ClusterState::new(&desired, &facts)), [] as [&NodeKey; 0]);
         // The host was reinstalled and kept its data disk.
         let host = host_mut(&mut facts, "3");
         let data = desired.paths(&key("3")).data;
         host.files.retain(|path, _| *path == data);
         host.files.get_mut(&data).expect("data").populated = true;
-        assert_eq!(
-            forgotten(&ClusterState::new(&desired, &facts)),
-            [] as [&NodeKey; 0]
-        );
+        assert_eq!(forgotten(&ClusterState::new(&desired, &facts)), [] as [&NodeKey; 0]);
         assert_eq!(orphaned(&ClusterState::new(&desired, &facts)), [&key("3")]);
     }
 }

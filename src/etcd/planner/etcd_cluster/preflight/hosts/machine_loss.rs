@@ -10,16 +10,16 @@ use crate::{
 };
 
 impl ClusterState<'_> {
-    /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
+    /// The number of hosts that it can lose, if it would not survive the additional loss of these
+    /// hosts.
     pub(crate) fn tolerance_exceeded_by(&self, lost_nodes: &[String]) -> Option<usize> {
         let quorum = Quorum::of(self.desired.nodes.len());
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes().partition(|key| {
-            lost_nodes
-                .iter()
-                .any(|lost_nodes| lost_nodes == key.as_str())
-        });
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self
+            .nodes()
+            .partition(|key| lost_nodes.iter().any(|lost_nodes| lost_nodes == key.as_str()));
         // Without quorum no member is healthy, and any copy of the data may be the last one.
-        // The data of a member that has been removed, as by an interrupted scale-down, is of no use.
+        // The data of a member that has been removed, as by an interrupted scale-down, is of no
+        // use.
         let matters = |key: &&NodeKey| {
             self.is_healthy(key) || (self.has_data(key) && self.standing(key) != Standing::Absent)
         };
@@ -35,22 +35,21 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
     };
     let count = state.desired.nodes.len();
     let detail = format!(
-        "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
-         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.",
+        "This run may replace or destroy the machines of nodes {}. That would happen before the \
+         provider can protect the cluster, which has {count} members and can lose {spare}. \
+         Nothing was changed.",
         nodes.join(", ")
     );
-    let hint = "Change the image or settings of one machine at a time, and apply without -target, which skips this \
-         check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
-         one. If the machines keep their disks, or to shrink or move the cluster, \
-         first unset machine on those nodes and apply. Then change the \
-         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.";
+    let hint = "Change the image or settings of one machine at a time, and apply without -target, \
+                which skips this check. If you are only adding machines, apply with \
+                -target=MACHINES first, unless that plan destroys one. If the machines keep their \
+                disks, or to shrink or move the cluster, first unset machine on those nodes and \
+                apply. Then change the nodes, with the IDs of the new machines, and apply. \
+                Destroy the old machines last.";
     problems
         .error(
             NODES,
-            format!(
-                "Cluster {} could lose its data in this run",
-                state.desired.name
-            ),
+            format!("Cluster {} could lose its data in this run", state.desired.name),
             detail,
         )
         .hint(hint);

@@ -1,4 +1,5 @@
-//! Recognizes a change that restores a cluster on new machines after the loss of all previous ones (ADR 36).
+//! Recognizes a change that restores a cluster on new machines after the loss of all previous ones
+//! (ADR 36).
 
 use model::Problems;
 
@@ -20,17 +21,15 @@ fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
     let is_empty = |key| known.host(key).is_some_and(|host| host.owner.is_none());
     before.name == desired.name
         && lists_all(desired, before)
-        && before
-            .nodes
-            .keys()
-            .all(|key| leaving.contains(key) || is_empty(key))
+        && before.nodes.keys().all(|key| leaving.contains(key) || is_empty(key))
 }
 
 pub(crate) fn is_accepted(before: &Desired, desired: &Desired, known: &Observed) -> bool {
     is_declared(before, desired, known) && survivors(before, known).is_empty()
 }
 
-/// Refuses the declaration while a machine answers. A block that remains from an earlier recovery does not prevent a move.
+/// Refuses the declaration while a machine answers. A block that remains from an earlier recovery
+/// does not prevent a move.
 pub(crate) fn check(
     before: &Desired,
     desired: &Desired,
@@ -76,14 +75,8 @@ mod tests {
 
         lose(&mut known, "3");
         assert!(is_accepted(&before, &after, &known));
-        assert!(!is_accepted(
-            &before,
-            &after.with(|next| next.restore = restore("12")),
-            &known
-        ));
-        after
-            .nodes
-            .insert(key("3"), before.nodes[&key("3")].clone());
+        assert!(!is_accepted(&before, &after.with(|next| next.restore = restore("12")), &known));
+        after.nodes.insert(key("3"), before.nodes[&key("3")].clone());
         assert!(!is_accepted(&before, &after, &known));
     }
 }

@@ -48,12 +48,23 @@ pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, problems: &mut P
     if state.observed_nodes().next().is_none() || state.hosts().next().is_some() {
         return;
     }
-    problems.error(NODES, format!("No host of cluster {} could be observed", state.desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
-             changed.", sentences(&unobserved_hosts(state)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
-             and plan again. If this configuration creates or starts them, apply those resources \
-             first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \
-             guide \"Disaster recovery\". To delete the cluster instead, set \
-             forget_unreachable = true and deletion_protection = false, apply, and then destroy.");
+    problems
+        .error(
+            NODES,
+            format!("No host of cluster {} could be observed", state.desired.name),
+            format!(
+                "{}. The provider cannot determine whether changes are needed. Nothing was \
+                 changed.",
+                sentences(&unobserved_hosts(state)).join(". ")
+            ),
+        )
+        .hint(
+            "Check that the hosts are running and reachable from this machine, and plan again. If \
+             this configuration creates or starts them, apply those resources first with -target. \
+             If the hosts are permanently lost, see \"All hosts are lost\" in the guide \
+             \"Disaster recovery\". To delete the cluster instead, set forget_unreachable = true \
+             and deletion_protection = false, apply, and then destroy.",
+        );
 }
 
 /// Whether the change affects the host of a node.
@@ -126,14 +137,8 @@ mod tests {
             not_applied(&before, &ClusterState::new(&configured, &facts)),
             ["node 3 (10.0.1.13) could not be observed, so its changes are still pending"]
         );
-        assert_eq!(
-            not_applied(&before, &ClusterState::new(&before, &facts)),
-            Vec::<String>::new()
-        );
+        assert_eq!(not_applied(&before, &ClusterState::new(&before, &facts)), Vec::<String>::new());
         configured.certificate_lifetime_s += 3600;
-        assert_eq!(
-            not_applied(&before, &ClusterState::new(&configured, &facts)).len(),
-            2
-        );
+        assert_eq!(not_applied(&before, &ClusterState::new(&configured, &facts)).len(), 2);
     }
 }

@@ -22,10 +22,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
             problems.error(
                 Config::USER,
                 format!("{user} is root on {}", node.host),
-                format!(
-                    "The user has UID 0. {} Nothing was changed.",
-                    system_user::ROOT_RISK
-                ),
+                format!("The user has UID 0. {} Nothing was changed.", system_user::ROOT_RISK),
             );
             return;
         }
@@ -35,8 +32,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
                 .error(
                     Config::USER,
                     format!("{other} on {} runs as {user}", node.host),
-                    "The two services could read each other's keys and data. Nothing was \
-                     changed.",
+                    "The two services could read each other's keys and data. Nothing was changed.",
                 )
                 .hint(format!(
                     "Omit `user`, or set it to a dedicated user such as {}.",

@@ -46,10 +46,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
         if !host.machine_id.is_empty()
             && let Some(other) = machines.insert(&host.machine_id, key)
         {
-            if state
-                .host(other)
-                .is_some_and(|one| one.is_separate_from(host))
-            {
+            if state.host(other).is_some_and(|one| one.is_separate_from(host)) {
                 clone(state, (other, key), problems);
             } else {
                 problems
@@ -57,8 +54,8 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
                         place.clone(),
                         "Two nodes on one machine",
                         format!(
-                            "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
-                         {}).",
+                            "Nodes \"{other}\" and \"{key}\" point to the same machine (machine \
+                             ID {}).",
                             host.machine_id
                         ),
                     )
@@ -133,16 +130,8 @@ pub(crate) fn check_name(
     let desired = state.desired;
     // A restore may be a test next to a live cluster, so the user must declare all of its nodes
     // lost.
-    let lost_nodes = desired
-        .restore
-        .as_ref()
-        .map_or(&[][..], |restore| &restore.lost_nodes);
-    if !lost_nodes.is_empty()
-        && registered
-            .nodes
-            .iter()
-            .all(|node| lost_nodes.contains(node))
-    {
+    let lost_nodes = desired.restore.as_ref().map_or(&[][..], |restore| &restore.lost_nodes);
+    if !lost_nodes.is_empty() && registered.nodes.iter().all(|node| lost_nodes.contains(node)) {
         return;
     }
     let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
@@ -152,17 +141,13 @@ pub(crate) fn check_name(
     problems
         .error(
             Common::NAME,
-            format!(
-                "The CA {} serves another cluster named {}",
-                desired.issuer.name, desired.name
-            ),
+            format!("The CA {} serves another cluster named {}", desired.issuer.name, desired.name),
             "Cluster names must be unique within a CA, because certificates and etcd users are \
              named after them. Nothing was changed.",
         )
         .hint(format!(
-            "Choose another name or another CA. If \
-             that cluster is permanently lost, remove {} from {}/consumers.json on {}, or restore \
-             a backup of it with gone_nodes = {:?}.",
+            "Choose another name or another CA. If that cluster is permanently lost, remove {} \
+             from {}/consumers.json on {}, or restore a backup of it with gone_nodes = {:?}.",
             desired.name, desired.issuer.directory, registered.host, registered.nodes
         ));
 }
@@ -175,13 +160,13 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Pr
                 format!("Host {} has no address {}", node.host, node.address),
                 format!(
                     "etcd cannot listen on an address that the host does not have. The host has \
-                 {}.",
+                     {}.",
                     host.addresses.join(", ")
                 ),
             )
             .hint(format!(
-                "Set address in node \"{key}\" to one of these. If other hosts connect \
-                 to a different address, set advertise to it."
+                "Set address in node \"{key}\" to one of these. If other hosts connect to a \
+                 different address, set advertise to it."
             ));
     }
 }
@@ -201,10 +186,7 @@ fn check_ports(
         (Config::CLIENT_PORT, Some(desired.client_port)),
         (Config::PEER_PORT, Some(desired.peer_port)),
         (Config::METRICS_PORT, desired.metrics_port),
-        (
-            Config::PLAINTEXT_CLIENT_PORT,
-            desired.migration.plaintext_client_port,
-        ),
+        (Config::PLAINTEXT_CLIENT_PORT, desired.migration.plaintext_client_port),
     ] {
         let Some((port, fact)) = port.and_then(|port| Some((port, host.ports.get(&port)?))) else {
             continue;
@@ -213,23 +195,15 @@ fn check_ports(
             problems
                 .error(
                     attribute,
-                    format!(
-                        "Port {port} on {} belongs to {}",
-                        node.host, fact.claimed_by
-                    ),
+                    format!("Port {port} on {} belongs to {}", node.host, fact.claimed_by),
                     "The port is reserved on that host. Nothing was changed.",
                 )
                 .hint(format!(
-                    "Choose \
-                     another {attribute} for this cluster.{}",
+                    "Choose another {attribute} for this cluster.{}",
                     removal_hint(&fact.claimed_by, &node.host)
                 ));
         } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
-            let process = if fact.process.is_empty() {
-                "Another process"
-            } else {
-                &fact.process
-            };
+            let process = if fact.process.is_empty() { "Another process" } else { &fact.process };
             problems
                 .error(
                     attribute,
@@ -244,8 +218,7 @@ fn check_ports(
                     ),
                 )
                 .hint(format!(
-                    "Stop that process, \
-                     or choose another {attribute} for this cluster."
+                    "Stop that process, or choose another {attribute} for this cluster."
                 ));
         }
     }
@@ -276,16 +249,13 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
             problems
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
-                    format!(
-                        "Leftovers of a deleted cluster {} are on {host}",
-                        desired.name
-                    ),
+                    format!("Leftovers of a deleted cluster {} are on {host}", desired.name),
                     "Most hosts of that cluster no longer have it, which happens when a destroy \
                      could not reach this host. Nothing was changed.",
                 )
                 .hint(format!(
-                    "Run this on {host}, \
-                     then apply. It removes the member and moves its data aside:\n  {}",
+                    "Run this on {host}, then apply. It removes the member and moves its data \
+                     aside:\n  {}",
                     names::leave_command(&names::owner(&desired.name), &owner.id)
                 ));
         }
@@ -300,19 +270,14 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
     problems
         .error(
             Common::NAME,
-            format!(
-                "Cluster {} already exists on {}",
-                desired.name,
-                exists.join(", ")
-            ),
-            "This provider created the cluster, but it is not in this state. Nothing was \
-             changed.",
+            format!("Cluster {} already exists on {}", desired.name, exists.join(", ")),
+            "This provider created the cluster, but it is not in this state. Nothing was changed.",
         )
         .hint(format!(
-            "Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
-             If you have only renamed the resource, add a `moved` block instead. \
-             A replacement with create_before_destroy also causes this error. In that case, \
-             remove the setting and run `tofu state rm ADDRESS` before the import.",
+            "Import it with `tofu import ADDRESS {}@{}`, or choose another name. If you have only \
+             renamed the resource, add a `moved` block instead. A replacement with \
+             create_before_destroy also causes this error. In that case, remove the setting and \
+             run `tofu state rm ADDRESS` before the import.",
             desired.name,
             hosts(&|_| true).join(",")
         ));
@@ -329,21 +294,17 @@ fn check_unmanaged_files(
         return;
     }
     for (path, _) in desired.shared_directories() {
-        if host
-            .files
-            .get(path)
-            .is_some_and(|file| file.kind != FileKind::Directory)
-        {
+        if host.files.get(path).is_some_and(|file| file.kind != FileKind::Directory) {
             problems
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("{path} on {} is not a directory", node.host),
                     "The provider does not follow a symbolic link here, because its target can \
-                 change. Nothing was changed.",
+                     change. Nothing was changed.",
                 )
                 .hint(
-                    "Mount the disk at this path, or bind-mount \
-                 its directory (an /etc/fstab entry with the `bind` option).",
+                    "Mount the disk at this path, or bind-mount its directory (an /etc/fstab \
+                     entry with the `bind` option).",
                 );
         }
     }
@@ -351,12 +312,7 @@ fn check_unmanaged_files(
     let holds_something = |file: &FileFact| file.kind != FileKind::Directory || file.populated;
 
     let configuration = desired.configuration_path(key);
-    for path in desired
-        .paths(key)
-        .directories()
-        .into_iter()
-        .chain([configuration])
-    {
+    for path in desired.paths(key).directories().into_iter().chain([configuration]) {
         let found = host.files.get(&path);
         if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
             problems.error(

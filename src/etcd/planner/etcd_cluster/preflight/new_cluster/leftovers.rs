@@ -133,11 +133,8 @@ fn describe_creation(left: &[Leftover]) -> String {
     let Some(manifest) = left.iter().find_map(|left| left.manifest.as_ref()) else {
         return String::new();
     };
-    let nodes: Vec<String> = manifest
-        .nodes
-        .iter()
-        .map(|(key, host, ..)| format!("{key} on {host}"))
-        .collect();
+    let nodes: Vec<String> =
+        manifest.nodes.iter().map(|(key, host, ..)| format!("{key} on {host}")).collect();
     format!(
         " (nodes {}; client_port {}, peer_port {})",
         nodes.join(", "),
@@ -155,9 +152,7 @@ fn data_risk(
     let manifest = left.manifest.as_ref()?;
     let label = desired.label(&left.key);
     if manifest.bootstrapped {
-        return Some(format!(
-            "{label} has a record that the cluster reached quorum"
-        ));
+        return Some(format!("{label} has a record that the cluster reached quorum"));
     }
     // A member that was never configured is not probed.
     left.reach(desired)?;
@@ -184,16 +179,17 @@ fn unchecked_peer(
         let (key, host, ..) = peers.find(|(_, host, ..)| !is_probed(host))?;
         is_started(&left.reach(desired)?, probes.get(&left.key)).then(|| {
             format!(
-                "the member on {} was started, and its peer \"{key}\" on {host} cannot be \
-                 checked because that host is not in nodes",
+                "the member on {} was started, and its peer \"{key}\" on {host} cannot be checked \
+                 because that host is not in nodes",
                 desired.label(&left.key)
             )
         })
     })
 }
 
-/// The reason, if enough members may have run to form a quorum. Quorum is recorded only after clients can write, and a
-/// member that is stopped or has restarted without quorum does not reveal its past.
+/// The reason, if enough members may have run to form a quorum. Quorum is recorded only after
+/// clients can write, and a member that is stopped or has restarted without quorum does not reveal
+/// its past.
 fn unrecorded_quorum(
     desired: &Desired,
     left: &[Leftover],
@@ -213,7 +209,8 @@ fn unrecorded_quorum(
     })
 }
 
-/// The part of the hint for an operator who knows that the started members hold no data. Empty if there are none.
+/// The part of the hint for an operator who knows that the started members hold no data. Empty if
+/// there are none.
 fn manual_removal(
     desired: &Desired,
     left: &[Leftover],
@@ -230,13 +227,14 @@ fn manual_removal(
         return String::new();
     }
     format!(
-        " If no client has written to that cluster, run these commands as root and apply again:\n{}",
+        " If no client has written to that cluster, run these commands as root and apply \
+         again:\n{}",
         commands.join("\n")
     )
 }
 
-/// The members that the earlier creation set up, and whether each has run. The data of an adopted member belongs to the
-/// previous tool, and is not removed.
+/// The members that the earlier creation set up, and whether each has run. The data of an adopted
+/// member belongs to the previous tool, and is not removed.
 fn own_members<'a>(
     desired: &'a Desired,
     left: &'a [Leftover],
@@ -250,9 +248,7 @@ fn own_members<'a>(
 }
 
 fn is_started(reach: &Reach, probe: Option<&Fact<HostFacts>>) -> bool {
-    probe
-        .and_then(Fact::known)
-        .is_some_and(|host| host.files.contains_key(&reach.wal))
+    probe.and_then(Fact::known).is_some_and(|host| host.files.contains_key(&reach.wal))
 }
 
 #[cfg(test)]

@@ -19,8 +19,6 @@ pub(crate) fn is_leftover_member(state: &ClusterState<'_>, key: &NodeKey) -> boo
         host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| is_other(&owner.id)))
     };
     let nodes = &manifest.nodes;
-    let without = nodes
-        .iter()
-        .filter(|(_, _, address, _)| is_without(address));
+    let without = nodes.iter().filter(|(_, _, address, _)| is_without(address));
     nodes.len() - without.count() < Quorum::of(nodes.len()).size()
 }

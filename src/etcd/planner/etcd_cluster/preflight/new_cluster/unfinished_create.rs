@@ -5,8 +5,9 @@ use model::Problems;
 
 use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};
 
-/// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once a member has started.
-/// Only an update may change a member that has data, because only updates validate the transition.
+/// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once
+/// a member has started. Only an update may change a member that has data, because only updates
+/// validate the transition.
 pub(crate) fn check_unfinished_create(
     state: &ClusterState<'_>,
     id: Option<&str>,
@@ -23,15 +24,22 @@ pub(crate) fn check_unfinished_create(
         return;
     };
     let label = desired.label(key);
-    let summary = format!(
-        "An unfinished creation of cluster {} used other settings",
-        desired.name
-    );
+    let summary = format!("An unfinished creation of cluster {} used other settings", desired.name);
     let lacks_backup = manifest.origin.is_none() && state.restore_marks().is_empty();
     if desired.restore.is_some() && lacks_backup {
-        problems.error(Config::RESTORE, &summary, format!("The member on {label} was started without a backup, but the configuration has \
-                 restore. Nothing was changed.")).hint("To finish creating the cluster, remove restore \
-                 and apply. Then add restore with a trigger, which replaces the data of all members.");
+        problems
+            .error(
+                Config::RESTORE,
+                &summary,
+                format!(
+                    "The member on {label} was started without a backup, but the configuration \
+                     has restore. Nothing was changed."
+                ),
+            )
+            .hint(
+                "To finish creating the cluster, remove restore and apply. Then add restore with \
+                 a trigger, which replaces the data of all members.",
+            );
     }
     let version = desired.version.to_string();
     for (attribute, actual, configured, hint) in [
@@ -55,12 +63,11 @@ pub(crate) fn check_unfinished_create(
                     &summary,
                     format!(
                         "The member on {label} was started with {attribute} {actual}, but the \
-                     configuration has {configured}. Nothing was changed."
+                         configuration has {configured}. Nothing was changed."
                     ),
                 )
                 .hint(format!(
-                    "To finish creating \
-                     the cluster, {hint} and apply. Make the change afterwards."
+                    "To finish creating the cluster, {hint} and apply. Make the change afterwards."
                 ));
         }
     }
@@ -75,11 +82,7 @@ pub(crate) fn identified(state: &ClusterState<'_>, id: String) -> Desired {
         manifest.certificate_scope
     } else {
         // Reuse the scope of the backed-up cluster, so that its clients are still accepted.
-        let restored = state
-            .desired
-            .restore
-            .as_ref()
-            .and_then(|restore| restore.scope.clone());
+        let restored = state.desired.restore.as_ref().and_then(|restore| restore.scope.clone());
         restored.or_else(|| Some(id.clone()))
     };
     state.desired.with(|next| {
@@ -105,16 +108,8 @@ mod tests {
         let id = configured.id.clone();
         change(&mut configured, &mut facts);
         let mut problems = Problems::default();
-        check_unfinished_create(
-            &ClusterState::new(&configured, &facts),
-            Some(&id),
-            &mut problems,
-        );
-        problems
-            .0
-            .iter()
-            .map(|problem| problem.path.dotted())
-            .collect()
+        check_unfinished_create(&ClusterState::new(&configured, &facts), Some(&id), &mut problems);
+        problems.0.iter().map(|problem| problem.path.dotted()).collect()
     }
 
     #[test]
@@ -130,10 +125,7 @@ mod tests {
         assert_eq!(scope(&Observed::default(), &id), Some(id.clone()));
         // A creation started by an older release has no scope.
         assert_eq!(scope(&observed(&configured), &id), None);
-        let scoped = identified(
-            &ClusterState::new(&configured, &Observed::default()),
-            id.clone(),
-        );
+        let scoped = identified(&ClusterState::new(&configured, &Observed::default()), id.clone());
         let mut facts = observed(&scoped);
         *host_mut(&mut facts, "1") = bare(&scoped, &key("1"));
         assert_eq!(scope(&facts, &id), Some(id));

@@ -25,20 +25,26 @@ pub(crate) fn check_settings(before: Option<&Desired>, desired: &Desired, proble
     let leaves_takeover =
         before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;
     if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {
-        problems.error(Config::TAKE_OVER, format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"), "Without take_over, members are configured with a list in allowed-hostname. etcd 3.5.14 does not start \
-                 with that list, and earlier releases ignore it and accept clients of other clusters. Nothing was \
-                 changed.").hint(format!("Keep take_over, set version = \"{}\" and apply. Then remove take_over.", version::default_version()));
+        problems
+            .error(
+                Config::TAKE_OVER,
+                format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"),
+                "Without take_over, members are configured with a list in allowed-hostname. etcd \
+                 3.5.14 does not start with that list, and earlier releases ignore it and accept \
+                 clients of other clusters. Nothing was changed.",
+            )
+            .hint(format!(
+                "Keep take_over, set version = \"{}\" and apply. Then remove take_over.",
+                version::default_version()
+            ));
     }
     for mut fault in faults(desired).0 {
         // A cluster that is being taken over already runs this version.
         let is_found = before.is_none()
             && desired.trust == Trust::Kept
             && fault.path == Config::VERSION.into();
-        fault.severity = if is_found || existing.contains(&fault) {
-            Severity::Warning
-        } else {
-            Severity::Error
-        };
+        fault.severity =
+            if is_found || existing.contains(&fault) { Severity::Warning } else { Severity::Error };
         problems.0.push(fault);
     }
 }
@@ -48,18 +54,27 @@ fn faults(desired: &Desired) -> Problems {
     desired.options.check_use(&mut faults);
     desired.options.check_patch(&desired.version, &mut faults);
     if desired.trust == Trust::Kept {
-        // The gateway fails only the check of names in certificates, which is off during a takeover.
-        faults
-            .0
-            .retain(|fault| fault.path != OptionsConfig::EXTRA_OPTIONS.key(GATEWAY));
+        // The gateway fails only the check of names in certificates, which is off during a
+        // takeover.
+        faults.0.retain(|fault| fault.path != OptionsConfig::EXTRA_OPTIONS.key(GATEWAY));
     }
     if desired.version < FIRST_WITH_HOSTNAME_LIST {
         let newest = version::default_version();
-        faults.error(Config::VERSION, format!("etcd {} accepts clients of other clusters", desired.version), format!("This release ignores allowed-hostname in its configuration file, so a client of \
-                 any cluster under the CA {} can read and write this cluster's data. etcd \
-                 {FIRST_WITH_HOSTNAME_LIST} is the first release that enforces the option.", desired.issuer.name)).hint(format!("Set version \
-                 = \"{newest}\". Until an existing cluster is upgraded, do not share its CA with \
-                 untrusted clusters."));
+        faults
+            .error(
+                Config::VERSION,
+                format!("etcd {} accepts clients of other clusters", desired.version),
+                format!(
+                    "This release ignores allowed-hostname in its configuration file, so a client \
+                     of any cluster under the CA {} can read and write this cluster's data. etcd \
+                     {FIRST_WITH_HOSTNAME_LIST} is the first release that enforces the option.",
+                    desired.issuer.name
+                ),
+            )
+            .hint(format!(
+                "Set version = \"{newest}\". Until an existing cluster is upgraded, do not share \
+                 its CA with untrusted clusters."
+            ));
     }
     faults
 }
@@ -74,11 +89,8 @@ pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problem
             let host = state.host(key);
             host.is_some_and(|host| !host.files.get(&path).is_some_and(can_read))
         };
-        let without: Vec<String> = state
-            .nodes()
-            .filter(lacks)
-            .map(|key| desired.label(key))
-            .collect();
+        let without: Vec<String> =
+            state.nodes().filter(lacks).map(|key| desired.label(key)).collect();
         if !without.is_empty() {
             problems
                 .error(
@@ -88,8 +100,8 @@ pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problem
                      changed.",
                 )
                 .hint(format!(
-                    "Copy the file to every host and make it readable by the user \
-                     {} or the group {}.",
+                    "Copy the file to every host and make it readable by the user {} or the group \
+                     {}.",
                     desired.user,
                     names::GROUP
                 ));

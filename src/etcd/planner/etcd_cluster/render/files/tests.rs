@@ -30,10 +30,7 @@ fn check(config: &Config, phase: InitialState, golden: &ExpectFile) {
 }
 
 fn version(version: &str) -> Config {
-    Config {
-        version: version.into(),
-        ..config(3)
-    }
+    Config { version: version.into(), ..config(3) }
 }
 
 #[test]
@@ -112,18 +109,9 @@ fn reads_its_own_configuration_back() {
     let desired = desired(3);
     let key = key("2");
     let node = &desired.nodes[&key];
-    let mut read = parse(&configuration(
-        &desired,
-        &desired.initial_cluster(),
-        &key,
-        node,
-        InitialState::New,
-    ));
-    for name in [
-        "initial-cluster",
-        "initial-cluster-token",
-        "initial-cluster-state",
-    ] {
+    let mut read =
+        parse(&configuration(&desired, &desired.initial_cluster(), &key, node, InitialState::New));
+    for name in ["initial-cluster", "initial-cluster-token", "initial-cluster-state"] {
         assert!(read.remove(name).is_some(), "{name}");
     }
     assert_eq!(read, effective(&desired, &key, node));
@@ -149,11 +137,7 @@ fn initial_cluster_of_a_joining_member_matches_the_member_list() {
     unlist(&mut facts, "4");
     let key = key("2");
     let initial = |files: &[RenderedFile]| parse(&files[0].content)["initial-cluster"].clone();
-    let joins = files_to_join(
-        &ClusterState::new(&desired, &facts),
-        &key,
-        &desired.nodes[&key],
-    );
+    let joins = files_to_join(&ClusterState::new(&desired, &facts), &key, &desired.nodes[&key]);
     assert!(!initial(&joins).contains("etcd-k8s-4="), "{joins:?}");
     assert!(initial(&joins).contains("etcd-k8s-5="), "{joins:?}");
     let all = files(&desired, &key, &desired.nodes[&key], InitialState::Existing);
@@ -179,11 +163,7 @@ fn seconds(timer: &str, name: &str, default: i64) -> i64 {
     let Some(text) = line else { return default };
     let number: String = text.chars().filter(char::is_ascii_digit).collect();
     let number: i64 = number.parse().expect("a number");
-    if text.ends_with('s') {
-        number
-    } else {
-        60 * number
-    }
+    if text.ends_with('s') { number } else { 60 * number }
 }
 
 #[test]
@@ -198,7 +178,8 @@ fn timers_renew_in_time_despite_a_15_minute_ca_outage() {
             every + seconds(&timer, "RandomizedDelaySec=", 0) + seconds(&timer, "AccuracySec=", 60);
         let lifetime = i64::from(desired.certificate_lifetime_s);
         assert!(late + 15 * 60 < lifetime / 3, "{hours} h: {timer}");
-        // Renewal is overdue only after the timer has had a chance to run (`findings::certificates`).
+        // Renewal is overdue only after the timer has had a chance to run
+        // (`findings::certificates`).
         assert!(late < lifetime / 10, "{hours} h: {timer}");
     }
 }
@@ -240,18 +221,12 @@ fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
     let on = off.with(|next| next.has_gateway = true);
     let text = |desired: &Desired| {
         let (key, node) = desired.nodes.iter().next().expect("a node");
-        files(desired, key, node, InitialState::Existing)
-            .remove(0)
-            .content
+        files(desired, key, node, InitialState::Existing).remove(0).content
     };
     let only_in = |one: &Desired, other: &Desired| {
         let (mut options, other) = (parse(&text(one)), parse(&text(other)));
         options.retain(|name, value| other.get(name) != Some(&*value));
-        options
-            .into_keys()
-            .collect::<Vec<_>>()
-            .join(" ")
-            .replace("-transport-security", "")
+        options.into_keys().collect::<Vec<_>>().join(" ").replace("-transport-security", "")
     };
     assert_eq!(
         only_in(&on, &off),
@@ -261,16 +236,10 @@ fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
         only_in(&off, &on),
         "client.allowed-hostname client.trusted-ca-file enable-grpc-gateway"
     );
-    assert_eq!(
-        placed(&text(&on)).expect("a member"),
-        placed(&text(&off)).expect("a member")
-    );
+    assert_eq!(placed(&text(&on)).expect("a member"), placed(&text(&off)).expect("a member"));
     // While members leave a takeover, they still accept certificates without the cluster's name.
     let leaving = |desired: &Desired| desired.with(|next| next.trust = Trust::Both);
-    assert_eq!(
-        only_in(&leaving(&on), &leaving(&off)),
-        "enable-grpc-gateway"
-    );
+    assert_eq!(only_in(&leaving(&on), &leaving(&off)), "enable-grpc-gateway");
 }
 
 #[test]
@@ -290,9 +259,6 @@ fn admitting_the_whole_ca_changes_only_the_check_of_client_names() {
         let check = format!("client-transport-security.{check}");
         assert_ne!(own.remove(&check), any.remove(&check));
         assert_eq!(own, any);
-        assert_eq!(
-            any.contains_key("client-transport-security.client-cert-file"),
-            has_gateway
-        );
+        assert_eq!(any.contains_key("client-transport-security.client-cert-file"), has_gateway);
     }
 }

@@ -71,14 +71,9 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     "#]]
     .assert_eq(&planned(&configuration, &observed));
     let user = |node: &str| {
-        as_it_runs(&ClusterState::new(&configuration, &observed), &key(node))
-            .user
-            .clone()
+        as_it_runs(&ClusterState::new(&configuration, &observed), &key(node)).user.clone()
     };
-    assert_eq!(
-        (user("1"), user("2")),
-        ("etcd".to_owned(), "etcd".to_owned())
-    );
+    assert_eq!((user("1"), user("2")), ("etcd".to_owned(), "etcd".to_owned()));
     // A member whose data has already changed owner does not keep its previous user.
     data_mut(&mut observed, "1").user = "etcd-k8s".to_owned();
     assert_eq!(
@@ -122,19 +117,13 @@ fn an_edited_unit_does_not_change_the_user() {
     let mut facts = observed(&state);
     let path = "/etc/systemd/system/etcd-k8s-2.service";
     let file = file_mut(&mut facts, "2", path);
-    file.content = file
-        .content
-        .take()
-        .map(|text| text.replace("User=etcd", "User=eve"));
+    file.content = file.content.take().map(|text| text.replace("User=etcd", "User=eve"));
     file.sha256 = "other".to_owned();
     let unit = unit_mut(&mut facts, "2");
     "eve".clone_into(&mut unit.user);
     "eve".clone_into(&mut unit.runs_as);
     let steps = plan(&state, &facts).steps;
-    assert!(
-        !steps.iter().any(crate::etcd_cluster::Step::disrupts),
-        "{steps:?}"
-    );
+    assert!(!steps.iter().any(crate::etcd_cluster::Step::disrupts), "{steps:?}");
 }
 
 #[test]
@@ -151,10 +140,7 @@ fn rejects_a_user_that_belongs_to_another_owner() {
         };
         host_mut(&mut facts, "3").accounts = [
             ("toor", account(0, &[])),
-            (
-                "etcd",
-                account(998, &["etcd_cluster/events", "etcd_cluster/k8s"]),
-            ),
+            ("etcd", account(998, &["etcd_cluster/events", "etcd_cluster/k8s"])),
             ("etcd-events", account(997, &["etcd_cluster/events"])),
             ("etcd-k8s", account(996, &["etcd_cluster/k8s"])),
             ("ldap-user", account(5000, &[])),
@@ -170,10 +156,7 @@ fn rejects_a_user_that_belongs_to_another_owner() {
     }
     assert_eq!(errors("root"), "Members do not run as root");
     assert_eq!(errors("toor"), "toor is root on 10.0.1.13");
-    assert_eq!(
-        errors("etcd-events"),
-        "etcd_cluster/events on 10.0.1.13 runs as etcd-events"
-    );
+    assert_eq!(errors("etcd-events"), "etcd_cluster/events on 10.0.1.13 runs as etcd-events");
     for bad in ["", "a b", "-o", "Etcd", "a\nUser=root", &"a".repeat(33)] {
         assert_eq!(errors(bad), "Invalid user", "{bad}");
     }

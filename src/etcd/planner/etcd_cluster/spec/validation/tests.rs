@@ -13,11 +13,7 @@ fn reported(config: &Config) -> Vec<String> {
     problems(config)
         .into_iter()
         .map(|problem| {
-            let kind = if problem.is_error() {
-                "error"
-            } else {
-                "warning"
-            };
+            let kind = if problem.is_error() { "error" } else { "warning" };
             format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
         })
         .collect()
@@ -60,13 +56,7 @@ fn counts_members() {
         (3, &[]),
         (4, &["warning nodes: Even number of members"]),
         (7, &[]),
-        (
-            8,
-            &[
-                "warning nodes: Even number of members",
-                "warning nodes: More than seven members",
-            ],
-        ),
+        (8, &["warning nodes: Even number of members", "warning nodes: More than seven members"]),
         (9, &["warning nodes: More than seven members"]),
         (11, &["error nodes: Too many members"]),
     ] {
@@ -109,16 +99,10 @@ fn validates_the_version() {
         assert_eq!(version(unknown), ["error version: Unsupported version"]);
     }
     for old in ["3.5.32", "3.6.13", "3.7.0"] {
-        assert_eq!(
-            version(old),
-            ["warning version: Version has known vulnerabilities"]
-        );
+        assert_eq!(version(old), ["warning version: Version has known vulnerabilities"]);
     }
     for new in ["3.5.36", "3.6.17", "3.7.4"] {
-        assert_eq!(
-            version(new),
-            ["warning version: Version is newer than this provider"]
-        );
+        assert_eq!(version(new), ["warning version: Version is newer than this provider"]);
     }
 }
 
@@ -140,13 +124,9 @@ fn ports_must_be_valid_and_distinct() {
 
 #[test]
 fn lifetime_must_be_within_the_limits_of_the_ca() {
-    for (text, good) in [
-        ("1h", true),
-        ("26280h", true),
-        ("59m", false),
-        ("26281h", false),
-        ("two years", false),
-    ] {
+    for (text, good) in
+        [("1h", true), ("26280h", true), ("59m", false), ("26281h", false), ("two years", false)]
+    {
         let reported = check(|config| config.certificate_lifetime = text.into());
         assert_eq!(reported.is_empty(), good, "{text}: {reported:?}");
     }
@@ -209,20 +189,11 @@ fn a_named_admission_refuses_what_its_alias_only_warns_of() {
                 http_gateway: true.into(),
                 ..config(3)
             };
-            problems(&config)
-                .into_iter()
-                .map(|problem| problem.path.dotted())
-                .collect::<String>()
+            problems(&config).into_iter().map(|problem| problem.path.dotted()).collect::<String>()
         };
     assert_eq!(refused_at(Some("ca"), None, None), "");
     assert_eq!(refused_at(None, Some(false), Some("root")), "");
-    assert_eq!(
-        refused_at(Some("ca"), None, Some("root")),
-        "client_admission"
-    );
-    assert_eq!(
-        refused_at(Some("cluster"), Some(false), None),
-        "verify_client_name"
-    );
+    assert_eq!(refused_at(Some("ca"), None, Some("root")), "client_admission");
+    assert_eq!(refused_at(Some("cluster"), Some(false), None), "verify_client_name");
     assert_eq!(refused_at(Some("all"), None, None), "client_admission");
 }

@@ -1,5 +1,6 @@
-//! Verifies that each host is its node's machine. This runs before any change: a swapped or mistyped host would get
-//! another member's files, and the right member would appear to have lost its data.
+//! Verifies that each host is its node's machine. This runs before any change: a swapped or
+//! mistyped host would get another member's files, and the right member would appear to have lost
+//! its data.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +19,8 @@ use crate::{
     observation::{facts::HostFacts, observed::Observed},
 };
 
-/// Reports an error for each node whose host is the wrong machine. `before` has the last known machine IDs. A node
-/// without one may be on any machine.
+/// Reports an error for each node whose host is the wrong machine. `before` has the last known
+/// machine IDs. A node without one may be on any machine.
 pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, problems: &mut Problems) {
     let desired = state.desired;
     for (key, why) in reasons(state, before) {
@@ -27,10 +28,8 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, proble
             clone(state, (other, key), problems);
             continue;
         }
-        if matches!(
-            NodeIdentity::of(key, &state.observed),
-            NodeIdentity::Cloned(_)
-        ) && desired.change.new_nodes.contains(key)
+        if matches!(NodeIdentity::of(key, &state.observed), NodeIdentity::Cloned(_))
+            && desired.change.new_nodes.contains(key)
         {
             // `refuse_clones` reports it.
             continue;
@@ -39,26 +38,19 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, proble
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
             let detail = format!(
-                "The files do not belong to any current member of the cluster. Clear the host with\n  {}\nand apply \
-                 again. Nothing was changed.",
+                "The files do not belong to any current member of the cluster. Clear the host \
+                 with\n  {}\nand apply again. Nothing was changed.",
                 names::leave_command(&names::owner(&desired.name), &desired.id)
             );
-            problems.error(
-                NodeConfig::path(key.as_str(), NodeConfig::HOST),
-                summary,
-                detail,
-            );
+            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), summary, detail);
             continue;
         }
         problems.error(
             NodeConfig::path(key.as_str(), NodeConfig::HOST),
+            format!("Host {} is not the machine of node \"{key}\"", desired.nodes[key].host),
             format!(
-                "Host {} is not the machine of node \"{key}\"",
-                desired.nodes[key].host
-            ),
-            format!(
-                "{}. A member is bound to its machine: set each node's `host` back to its previous value. Nothing was \
-                 changed.",
+                "{}. A member is bound to its machine: set each node's `host` back to its \
+                 previous value. Nothing was changed.",
                 why.to_string().replacen("it", "It", 1)
             ),
         );
@@ -86,8 +78,8 @@ fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeK
         let Some(host) = state.host(key) else {
             continue;
         };
-        // A host with this node's manifest is its machine. A lost address affects only this member, and a machine ID is
-        // just a file that can be copied or regenerated.
+        // A host with this node's manifest is its machine. A lost address affects only this member,
+        // and a machine ID is just a file that can be copied or regenerated.
         let why = match NodeIdentity::of(key, &state.observed) {
             NodeIdentity::Same => None,
             NodeIdentity::Cloned(other) | NodeIdentity::Foreign(other) => {
@@ -102,17 +94,13 @@ fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeK
     found
 }
 
-/// Whether the host has files of a node that was reverted, or removed while the host was unreachable.
+/// Whether the host has files of a node that was reverted, or removed while the host was
+/// unreachable.
 fn is_leftover(state: &ClusterState<'_>, before: &Observed, key: &NodeKey) -> bool {
-    let is_elsewhere = |node| {
-        before
-            .machine(node)
-            .is_some_and(|id| Some(id) != state.observed.machine(key))
-    };
-    matches!(
-        NodeIdentity::of(key, &state.observed),
-        NodeIdentity::Foreign(_)
-    ) && before.members().is_some()
+    let is_elsewhere =
+        |node| before.machine(node).is_some_and(|id| Some(id) != state.observed.machine(key));
+    matches!(NodeIdentity::of(key, &state.observed), NodeIdentity::Foreign(_))
+        && before.members().is_some()
         && before.hosts.keys().all(is_elsewhere)
         && unknown_members(state.desired, before).is_empty()
         && no_member_at(state.desired, before, key)
@@ -135,16 +123,11 @@ fn duplicate_machine<'a>(
         return None;
     }
     let other = machines.insert(&host.machine_id, key)?;
-    let is_clone = observed
-        .host(other)
-        .is_some_and(|other| other.is_separate_from(host));
+    let is_clone = observed.host(other).is_some_and(|other| other.is_separate_from(host));
     Some(if is_clone {
         Misplaced::Clone(other.clone())
     } else {
-        Misplaced::Shared {
-            other: other.clone(),
-            id: host.machine_id.clone(),
-        }
+        Misplaced::Shared { other: other.clone(), id: host.machine_id.clone() }
     })
 }
 
@@ -155,14 +138,21 @@ pub(crate) fn clone(
     problems: &mut Problems,
 ) {
     let host = |key: &NodeKey| state.desired.nodes[key].host.clone();
-    problems.error(NodeConfig::path(other.as_str(), NodeConfig::HOST), format!(
-            "Hosts {} and {} have the same machine id",
-            host(one),
+    problems
+        .error(
+            NodeConfig::path(other.as_str(), NodeConfig::HOST),
+            format!("Hosts {} and {} have the same machine id", host(one), host(other)),
+            format!(
+                "The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP \
+                 and this provider identify machines by this ID. Nothing was changed.",
+                state.observed.machine(other).unwrap_or_default()
+            ),
+        )
+        .hint(format!(
+            "Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && \
+             reboot` as root on {}. Only one clone may keep the ID.",
             host(other)
-        ), format!("The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP and this provider \
-             identify machines by this ID. Nothing was changed.", state.observed.machine(other).unwrap_or_default())).hint(format!("Run `rm -f /etc/machine-id \
-             /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on {}. Only one clone may keep \
-             the ID.", host(other)));
+        ));
 }
 
 /// A node must stay on its machine, unless it is being moved, which requires a different machine.
@@ -183,21 +173,13 @@ fn moved(
 fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<Misplaced> {
     let known = before.machine(key)?;
     let is_other = !host.machine_id.is_empty() && known != host.machine_id;
-    is_other.then(|| Misplaced::OtherId {
-        id: host.machine_id.clone(),
-        known: known.to_owned(),
-    })
+    is_other.then(|| Misplaced::OtherId { id: host.machine_id.clone(), known: known.to_owned() })
 }
 
 /// Describes a host that lacks its node's address.
 pub(crate) fn no_address(node: &Node, host: &HostFacts) -> Option<String> {
-    host.lacks_address(node.address).then(|| {
-        format!(
-            "no address {} (it has {})",
-            node.address,
-            host.addresses.join(", ")
-        )
-    })
+    host.lacks_address(node.address)
+        .then(|| format!("no address {} (it has {})", node.address, host.addresses.join(", ")))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The root certificate on a host. Its file is named after the CA, and two CAs can have the same name.
+//! The root certificate on a host. Its file is named after the CA, and two CAs can have the same
+//! name.
 
 use formats::member::parse;
 use model::{Problem, Problems};
@@ -21,10 +22,7 @@ pub(crate) fn other_root<'a>(
     host: &'a HostFacts,
 ) -> Option<(&'a str, &'a str)> {
     let configured = desired.issuer.fingerprint.as_deref()?;
-    let found = &host
-        .certificates
-        .get(&desired.issuer.root_path())?
-        .fingerprint;
+    let found = &host.certificates.get(&desired.issuer.root_path())?.fingerprint;
     (!found.is_empty() && found != configured).then(|| (short(found), short(configured)))
 }
 
@@ -32,8 +30,8 @@ fn short(fingerprint: &str) -> &str {
     fingerprint.get(..DIGITS).unwrap_or(fingerprint)
 }
 
-/// Refuses to create a cluster on a host where another resource trusts a different CA with the same name. Overwriting
-/// the root would invalidate that resource's certificates.
+/// Refuses to create a cluster on a host where another resource trusts a different CA with the same
+/// name. Overwriting the root would invalidate that resource's certificates.
 pub(crate) fn check_root(
     desired: &Desired,
     key: &NodeKey,
@@ -51,16 +49,26 @@ pub(crate) fn check_root(
         (Some(_), None) => return,
         (Some(_), Some((found, configured))) => {
             format!(
-                "{path} on that host has fingerprint {found}, but the root of this issuer is {configured}"
+                "{path} on that host has fingerprint {found}, but the root of this issuer is \
+                 {configured}"
             )
         }
         // A CA that does not exist yet cannot have its root on a host.
         (None, _) => format!(
-            "{path} already exists on that host, but the issuer of this cluster has not been created yet"
+            "{path} already exists on that host, but the issuer of this cluster has not been \
+             created yet"
         ),
     };
-    problems.error(Config::ISSUER, format!("{owner} on {} trusts another CA named {name}", node.host), format!("{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
-             changed.")).hint(format!("Rename this CA, or use the same issuer as {owner}."));
+    problems
+        .error(
+            Config::ISSUER,
+            format!("{owner} on {} trusts another CA named {name}", node.host),
+            format!(
+                "{roots}. Two CAs with the same name cannot serve clusters on one host (node \
+                 \"{key}\"). Nothing was changed."
+            ),
+        )
+        .hint(format!("Rename this CA, or use the same issuer as {owner}."));
 }
 
 /// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.
@@ -70,17 +78,17 @@ pub(crate) fn without_ca<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a NodeKey, &
     tried.filter(|(_, why)| !why.is_empty()).collect()
 }
 
-/// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's hosts.
+/// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's
+/// hosts.
 pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let firewalls = &state.host(key)?.ca_firewalls;
-    let hosts = firewalls
-        .iter()
-        .map(|(host, found)| (host.as_str(), Some(found)));
+    let hosts = firewalls.iter().map(|(host, found)| (host.as_str(), Some(found)));
     (!firewalls.is_empty()).then(|| firewall::advice(hosts, state.desired.issuer.port))
 }
 
-/// The summary and detail to report if the CA has, or would be recreated with, a root that the members do not trust.
-/// This blocks changes but must not fail the plan, so that the cluster can still be destroyed.
+/// The summary and detail to report if the CA has, or would be recreated with, a root that the
+/// members do not trust. This blocks changes but must not fail the plan, so that the cluster can
+/// still be destroyed.
 pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem> {
     let trusted = before.issuer.fingerprint.as_deref()?;
     let name = &configured.issuer.name;
@@ -99,21 +107,17 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem
     };
     let directory = &before.issuer.directory;
     let detail = format!(
-        "The members of {} trust the root {}, but {now}. They would reject every certificate issued under that root, \
-         so this cluster cannot be changed.",
+        "The members of {} trust the root {}, but {now}. They would reject every certificate \
+         issued under that root, so this cluster cannot be changed.",
         before.name,
         short(trusted)
     );
     let hint = format!(
-        "Restore {directory} and /etc/etcd-node on the CA's host from a \
-         backup. If you have no backup, create a CA with a different name and set it as the `issuer` of the clusters. \
+        "Restore {directory} and /etc/etcd-node on the CA's host from a backup. If you have no \
+         backup, create a CA with a different name and set it as the `issuer` of the clusters. \
          They then rotate to the new CA while they keep serving."
     );
-    Some(
-        Problem::error(summary, detail)
-            .at(Config::ISSUER)
-            .with_hint(hint),
-    )
+    Some(Problem::error(summary, detail).at(Config::ISSUER).with_hint(hint))
 }
 
 /// The path of the roots that an apply has configured a member to trust for its peers.

@@ -19,12 +19,9 @@ pub(crate) fn unobserved_hosts(state: &ClusterState<'_>) -> Vec<Blocker> {
 pub(crate) fn why_unobserved(state: &ClusterState<'_>, key: &NodeKey) -> Option<Blocker> {
     match state.fact(key) {
         Some(Fact::Known(_)) => None,
-        Some(Fact::Unknown(why)) => Some(Blocker::Unreachable {
-            node: Location::of(state.desired, key),
-            why: why.clone(),
-        }),
-        None => Some(Blocker::NotObserved {
-            node: Location::of(state.desired, key),
-        }),
+        Some(Fact::Unknown(why)) => {
+            Some(Blocker::Unreachable { node: Location::of(state.desired, key), why: why.clone() })
+        }
+        None => Some(Blocker::NotObserved { node: Location::of(state.desired, key) }),
     }
 }

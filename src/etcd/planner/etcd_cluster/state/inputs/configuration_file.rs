@@ -6,7 +6,8 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// Whether `member` has the peer URL in the node's configuration file, which an earlier change may have written.
+/// Whether `member` has the peer URL in the node's configuration file, which an earlier change may
+/// have written.
 pub(crate) fn is_written(
     desired: &Desired,
     observed: &Observed,
@@ -17,8 +18,9 @@ pub(crate) fn is_written(
     url.is_some_and(|url| member.peer_urls.iter().any(|listed| listed == url))
 }
 
-/// The roots that an unresponsive member is configured to trust, if an apply has written others than `desired` has. That
-/// is the state in an unfinished CA rotation, and in the last stage of a takeover.
+/// The roots that an unresponsive member is configured to trust, if an apply has written others
+/// than `desired` has. That is the state in an unfinished CA rotation, and in the last stage of a
+/// takeover.
 pub fn other_trusted_roots<'a>(
     desired: &Desired,
     observed: &'a Observed,

@@ -6,8 +6,9 @@ use formats::quorum::Quorum;
 
 use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 
-/// How long to keep observing before the members count as having no quorum. Zero unless a quorum responds without serving,
-/// and neither an alarm nor a denial explains that. A follower campaigns after one to two election timeouts.
+/// How long to keep observing before the members count as having no quorum. Zero unless a quorum
+/// responds without serving, and neither an alarm nor a denial explains that. A follower campaigns
+/// after one to two election timeouts.
 pub fn election_wait(desired: &Desired, observed: &Observed) -> Duration {
     let (keys, quorum) = (|| desired.nodes.keys(), Quorum::of(desired.nodes.len()));
     let responses = keys().filter_map(|key| observed.member(key));

@@ -4,8 +4,8 @@ use model::Problem;
 
 use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
-/// A healthy node other than `key`, preferably the leader, which is the only member that can promote a learner if clients
-/// authenticate with certificates.
+/// A healthy node other than `key`, preferably the leader, which is the only member that can
+/// promote a learner if clients authenticate with certificates.
 pub fn healthy_peer<'a>(
     desired: &'a Desired,
     observed: &Observed,

@@ -36,14 +36,17 @@ pub struct Manifest {
     pub plaintext_client_port: Option<u16>,
     /// Name of the CA.
     pub issuer: String,
-    /// SHA-256 of the options with which an apply last started the member. Empty while a restart is pending.
+    /// SHA-256 of the options with which an apply last started the member. Empty while a restart is
+    /// pending.
     pub started_with: String,
-    /// The cluster has reached its first quorum. From then on, a member with a missing disk must not start empty.
+    /// The cluster has reached its first quorum. From then on, a member with a missing disk must
+    /// not start empty.
     pub bootstrapped: bool,
     /// SHA-256 of the configuration that created it.
     #[serde(rename = "wish")]
     pub fingerprint: String,
-    /// The label in certificate names that is unique to this cluster instance. `None` if an older release created it.
+    /// The label in certificate names that is unique to this cluster instance. `None` if an older
+    /// release created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_scope: Option<String>,
     /// The backup that the data was restored from, if any.
@@ -118,12 +121,7 @@ impl Manifest {
 
     pub(crate) fn new(desired: &Desired, node: &NodeKey, noted: &Noted) -> Self {
         let nodes = desired.nodes.iter().map(|(key, node)| {
-            (
-                key.clone(),
-                node.host.clone(),
-                node.address.to_string(),
-                node.advertise.clone(),
-            )
+            (key.clone(), node.host.clone(), node.address.to_string(), node.advertise.clone())
         });
         Self {
             format: 1,
@@ -156,17 +154,12 @@ impl Manifest {
     pub(crate) fn ports(&self) -> Vec<u16> {
         let always = [self.client_port, self.peer_port];
         let optional = [self.metrics_port, self.plaintext_client_port];
-        always
-            .into_iter()
-            .chain(optional.into_iter().flatten())
-            .collect()
+        always.into_iter().chain(optional.into_iter().flatten()).collect()
     }
 
     /// Parses a manifest. Returns `None` if it is missing or has a newer format.
     pub fn parse(text: &str) -> Option<Self> {
-        serde_json::from_str::<Self>(text)
-            .ok()
-            .filter(|manifest| manifest.format == 1)
+        serde_json::from_str::<Self>(text).ok().filter(|manifest| manifest.format == 1)
     }
 
     /// The manifest on a host.

@@ -28,10 +28,7 @@ pub(crate) fn standing<'a>(
     let Some(members) = observed.members() else {
         return Standing::Unknown;
     };
-    match members
-        .iter()
-        .find(|member| is_of(desired, observed, key, member))
-    {
+    match members.iter().find(|member| is_of(desired, observed, key, member)) {
         None => Standing::Absent,
         Some(member) if member.is_learner => Standing::Learner(member),
         Some(member) => Standing::Voter(member),
@@ -74,7 +71,8 @@ pub(crate) fn listed_former<'a>(
     desired.change.former.iter().filter_map(entry).collect()
 }
 
-/// Members that belong to no current or former node: an operator added them, or changed a member's peer URL.
+/// Members that belong to no current or former node: an operator added them, or changed a member's
+/// peer URL.
 pub(crate) fn unknown_members<'a>(
     desired: &Desired,
     observed: &'a Observed,
@@ -85,7 +83,8 @@ pub(crate) fn unknown_members<'a>(
     members_without_node(desired, observed)
 }
 
-/// The members of the cluster that a migration has joined: while it lasts, all that belong to no node.
+/// The members of the cluster that a migration has joined: while it lasts, all that belong to no
+/// node.
 pub(crate) fn old_members<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'a MemberFact> {
     if !desired.is_migrating() {
         return Vec::new();
@@ -118,17 +117,13 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     if is_of_node(desired, member) || is_former(desired, member) {
         return false;
     }
-    // An entry with another node's peer URL was ruled out above, even if that member answers on this host.
-    let answers = observed
-        .member(key)
-        .is_some_and(|etcd| etcd.member_id == member.id);
+    // An entry with another node's peer URL was ruled out above, even if that member answers on
+    // this host.
+    let answers = observed.member(key).is_some_and(|etcd| etcd.member_id == member.id);
     // A recorded URL is stale if the node has another member by now.
     let mut listed = observed.members().into_iter().flatten();
     let is_noted = !listed.any(|other| is_named(desired, key, other))
-        && member
-            .peer_urls
-            .iter()
-            .any(|url| observed.is_recorded_peer_url(key, url));
+        && member.peer_urls.iter().any(|url| observed.is_recorded_peer_url(key, url));
     answers || is_noted || is_written(desired, observed, key, member)
 }
 

@@ -19,18 +19,17 @@ use crate::{
 };
 
 impl Observed {
-    /// The status of a node's member, if it is reachable. A response from another service on its port does not count.
+    /// The status of a node's member, if it is reachable. A response from another service on its
+    /// port does not count.
     pub fn member(&self, key: &NodeKey) -> Option<&EtcdFact> {
         let etcd = self.host(key)?.etcd.as_ref();
         etcd.filter(|etcd| etcd.reachable && self.port_holder(key).is_none())
     }
 
-    /// Other services that compete for a member's ports. Empty while the previous tool still runs the member.
+    /// Other services that compete for a member's ports. Empty while the previous tool still runs
+    /// the member.
     pub(crate) fn port_conflicts(&self, key: &NodeKey) -> &[PortConflict] {
-        let is_ours = || {
-            self.manifest(key)
-                .is_some_and(|manifest| manifest.origin.is_none())
-        };
+        let is_ours = || self.manifest(key).is_some_and(|manifest| manifest.origin.is_none());
         match self.host(key) {
             Some(host) if !host.port_conflicts.is_empty() && is_ours() => &host.port_conflicts,
             _ => &[],
@@ -46,17 +45,13 @@ impl Observed {
     /// Whether a node's host was observed and has its member's data.
     pub fn has_data(&self, desired: &Desired, key: &NodeKey) -> bool {
         self.host(key).is_some_and(|host| {
-            disks_on(desired, host)
-                .paths(&desired.name, key)
-                .missing(host)
-                .is_none()
+            disks_on(desired, host).paths(&desired.name, key).missing(host).is_none()
         })
     }
 
     /// Whether a member's data is not in the configured directories.
     pub fn is_on_other_disks(&self, desired: &Desired, key: &NodeKey) -> bool {
-        self.host(key)
-            .is_some_and(|host| disks_on(desired, host) != desired.disks)
+        self.host(key).is_some_and(|host| disks_on(desired, host) != desired.disks)
     }
 
     /// The configuration with the directories that a node's member currently uses.
@@ -93,20 +88,19 @@ impl Observed {
 
     /// Whether any host has recorded that the cluster reached its first quorum.
     pub fn bootstrapped(&self) -> bool {
-        self.hosts.keys().any(|key| {
-            self.manifest(key)
-                .is_some_and(|manifest| manifest.bootstrapped)
-        })
+        self.hosts
+            .keys()
+            .any(|key| self.manifest(key).is_some_and(|manifest| manifest.bootstrapped))
     }
 
     /// The records of a restore on the hosts of the configured nodes.
     pub(crate) fn restore_marks(&self, desired: &Desired) -> Vec<Restored> {
         let keys = desired.nodes.keys();
-        keys.filter_map(|key| self.manifest(key)?.restored)
-            .collect()
+        keys.filter_map(|key| self.manifest(key)?.restored).collect()
     }
 
-    /// The member list, from a member with quorum. An empty list means that the request failed, and is ignored.
+    /// The member list, from a member with quorum. An empty list means that the request failed, and
+    /// is ignored.
     pub fn members(&self) -> Option<&[MemberFact]> {
         let own = self.hosts.keys().filter_map(|key| self.member(key));
         let old = self.old_responses().map(|(_, _, etcd)| etcd);
@@ -115,7 +109,8 @@ impl Observed {
             .map(|etcd| etcd.members.as_slice())
     }
 
-    /// The responses from the old members of a migration, each with the node that queried it and the endpoint.
+    /// The responses from the old members of a migration, each with the node that queried it and
+    /// the endpoint.
     pub(crate) fn old_responses(&self) -> impl Iterator<Item = (&NodeKey, &str, &EtcdFact)> {
         self.hosts.iter().flat_map(|(key, fact)| {
             let responses = fact.known().into_iter().flat_map(|host| &host.old_members);
@@ -130,7 +125,8 @@ impl Observed {
             && listed.any(|member| member.id == etcd.member_id && !member.is_learner)
     }
 
-    /// The responses of old members that are voters with quorum. A member appears once for each host that reached it.
+    /// The responses of old members that are voters with quorum. A member appears once for each
+    /// host that reached it.
     pub(crate) fn serving_old_members(&self) -> impl Iterator<Item = &EtcdFact> {
         let responses = self.old_responses().map(|(_, _, etcd)| etcd);
         responses.filter(|etcd| self.is_serving_voter(etcd))
@@ -138,14 +134,12 @@ impl Observed {
 
     /// Whether a node's member is known to be healthy.
     pub fn is_healthy(&self, key: &NodeKey) -> bool {
-        self.member(key)
-            .is_some_and(|etcd| etcd.health().is_healthy())
+        self.member(key).is_some_and(|etcd| etcd.health().is_healthy())
     }
 
     /// Whether a node's member reports itself as the leader.
     pub fn leads(&self, key: &NodeKey) -> bool {
-        self.member(key)
-            .is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
+        self.member(key).is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
     /// The facts expected after members are removed, for previewing the rest of a plan.
@@ -167,7 +161,8 @@ impl Observed {
         hosts.flat_map(|host| host.etcd.iter_mut().chain(host.old_members.values_mut()))
     }
 
-    /// The same facts with the responses of members that an unfinished CA rotation or takeover has moved to other roots.
+    /// The same facts with the responses of members that an unfinished CA rotation or takeover has
+    /// moved to other roots.
     pub(crate) fn with_members_in_rotation(&self) -> Self {
         let mut observed = self.clone();
         for fact in observed.hosts.values_mut() {
@@ -178,8 +173,8 @@ impl Observed {
         observed
     }
 
-    /// The same facts with no node as the leader. Leadership can change at any time, so a preview must not depend on
-    /// it.
+    /// The same facts with no node as the leader. Leadership can change at any time, so a preview
+    /// must not depend on it.
     #[must_use]
     pub fn without_leader(&self) -> Self {
         let mut observed = self.clone();

@@ -18,8 +18,8 @@ pub struct Origin {
     pub client: Option<Pair>,
     /// Paths of the trusted root certificates.
     pub roots: Vec<String>,
-    /// No apply has started to stop the member. Always false in records of older releases, which stopped it
-    /// immediately.
+    /// No apply has started to stop the member. Always false in records of older releases, which
+    /// stopped it immediately.
     #[serde(default)]
     pub is_untouched: bool,
 }

@@ -20,9 +20,8 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
     let started = || {
         let unit = names::unit(&desired.name, key);
         let commands = &observed.host(key)?.units.get(&unit)?.exec_start;
-        let binary = commands
-            .iter()
-            .find_map(|command| command.strip_prefix(&desired.binary_prefix()))?;
+        let binary =
+            commands.iter().find_map(|command| command.strip_prefix(&desired.binary_prefix()))?;
         binary.split_whitespace().next()
     };
     // Third-party builds may add a suffix to the version.
@@ -31,25 +30,23 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 
 /// Whether a downgrade must be cancelled before the member of a node starts.
 ///
-/// While a downgrade is enabled and has taken effect, a new member of either version refuses to join (`allowedVersionRange`), and 3.5
-/// does not report that state. Cancelling is safe once the learner is listed: the cluster version rises only if every member has
-/// reported a newer one (`decideClusterVersion`).
+/// While a downgrade is enabled and has taken effect, a new member of either version refuses to
+/// join (`allowedVersionRange`), and 3.5 does not report that state. Cancelling is safe once the
+/// learner is listed: the cluster version rises only if every member has reported a newer one
+/// (`decideClusterVersion`).
 pub fn downgrade_blocks_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     desired.change.is_downgrade
         && matches!(standing(desired, observed, key), Standing::Learner(_))
         && !observed.has_data(desired, key)
 }
 
-/// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no
-/// longer desired.
+/// The step that enables a downgrade before the first member runs the older version, or cancels a
+/// downgrade that is no longer desired.
 pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
     let configured = Some(desired.version.minor);
     let minor = |text: &str| version::plain(text).map(|version| version.minor);
-    let members: Vec<&EtcdFact> = desired
-        .nodes
-        .keys()
-        .filter_map(|key| observed.member(key))
-        .collect();
+    let members: Vec<&EtcdFact> =
+        desired.nodes.keys().filter_map(|key| observed.member(key)).collect();
     let is_too_low = members.iter().any(|etcd| {
         let target = minor(&etcd.downgrade_target);
         target.is_some() && target < configured

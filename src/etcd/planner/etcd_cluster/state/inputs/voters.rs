@@ -31,9 +31,9 @@ impl Voters {
             let is_own = match standing(desired, observed, key) {
                 Standing::Absent | Standing::Learner(_) => return None,
                 Standing::Unknown => true,
-                Standing::Voter(member) => observed
-                    .member(key)
-                    .is_some_and(|etcd| etcd.member_id == member.id),
+                Standing::Voter(member) => {
+                    observed.member(key).is_some_and(|etcd| etcd.member_id == member.id)
+                }
             };
             let is_healthy = is_own && observed.is_healthy(key) && !is_left_out(desired, key);
             Some((key.clone(), is_healthy))
@@ -41,7 +41,8 @@ impl Voters {
         let healthy = healthy_ids(desired, observed);
         let former = listed_former(desired, observed).into_iter();
         let former = former.map(|(former, member)| {
-            // A plan observes only the new host of a node that moves, so the refresh speaks for the old one.
+            // A plan observes only the new host of a node that moves, so the refresh speaks for the
+            // old one.
             let was_live = former.is_live && desired.nodes.contains_key(&former.key);
             (member, was_live)
         });
@@ -51,10 +52,7 @@ impl Voters {
             .chain(unmanaged.map(|member| (member, false)))
             .filter(|(member, _)| !member.is_learner)
             .map(|(member, was_live)| (member.id, was_live || healthy.contains(&member.id)));
-        Self {
-            nodes: nodes.collect(),
-            others: others.collect(),
-        }
+        Self { nodes: nodes.collect(), others: others.collect() }
     }
 
     /// Assumes that `step` has succeeded.
@@ -83,7 +81,8 @@ impl Voters {
         }
     }
 
-    /// Lowers the fault tolerance that `step` states from that of a healthy cluster to what these voters leave.
+    /// Lowers the fault tolerance that `step` states from that of a healthy cluster to what these
+    /// voters leave.
     pub(crate) fn with_remaining_tolerance(&self, step: Step) -> Step {
         if let Some((node, nominal)) = step.outage() {
             return step.with_tolerance(nominal.min(self.tolerance_without(node)));
@@ -120,10 +119,7 @@ impl Voters {
 
     /// The healthy voters that belong to no configured node.
     pub(crate) fn healthy_others(&self) -> usize {
-        self.others
-            .values()
-            .filter(|is_healthy| **is_healthy)
-            .count()
+        self.others.values().filter(|is_healthy| **is_healthy).count()
     }
 
     /// Nodes whose members vote and are not known to be healthy.
@@ -132,7 +128,8 @@ impl Voters {
         nodes.filter_map(|(key, is_healthy)| (!is_healthy).then_some(key))
     }
 
-    /// Further failures that the cluster tolerates while `node` is down; `None` if it has no quorum then.
+    /// Further failures that the cluster tolerates while `node` is down; `None` if it has no quorum
+    /// then.
     fn tolerance_without(&self, node: &NodeKey) -> Option<usize> {
         let own = usize::from(self.serves(node));
         Quorum::of(self.total()).spare(self.healthy() - own)
@@ -145,8 +142,9 @@ fn is_left_out(desired: &Desired, key: &NodeKey) -> bool {
     exceptions.is_some_and(|exceptions| exceptions.without.contains(key))
 }
 
-/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are not a quorum. This is an
-/// upper bound: [`Voters::with_remaining_tolerance`] lowers it for each step of a plan.
+/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are not
+/// a quorum. This is an upper bound: [`Voters::with_remaining_tolerance`] lowers it for each step
+/// of a plan.
 pub(crate) fn tolerance(desired: &Desired) -> Option<usize> {
     let members = desired.nodes.len();
     let exceptions = desired.change.exceptions.as_ref();

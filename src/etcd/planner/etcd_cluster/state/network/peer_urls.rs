@@ -9,8 +9,9 @@ use crate::{
     observation::facts::MemberFact,
 };
 
-/// Whether a member's names or addresses differ from the configured ones. Its certificates are replaced immediately
-/// before its restart. If all were replaced at once, members would reject any peer that reconnects.
+/// Whether a member's names or addresses differ from the configured ones. Its certificates are
+/// replaced immediately before its restart. If all were replaced at once, members would reject any
+/// peer that reconnects.
 pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     fn host(url: &str) -> Option<&str> {
         url.rsplit_once(':').map(|(host, _)| host)
@@ -26,16 +27,15 @@ pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
 }
 
-/// Whether the machine of a node no longer has the address at which its member listened before this change.
+/// Whether the machine of a node no longer has the address at which its member listened before this
+/// change.
 pub(crate) fn has_lost_address(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let both = state
-        .host(key)
-        .zip(state.desired.change.former_places.get(key));
+    let both = state.host(key).zip(state.desired.change.former_places.get(key));
     both.is_some_and(|(host, former)| host.lacks_address(former.listener.ip()))
 }
 
-/// Whether a member must start at its previous address: its peers expect it there, and the member list cannot change
-/// without quorum.
+/// Whether a member must start at its previous address: its peers expect it there, and the member
+/// list cannot change without quorum.
 pub(crate) fn is_expected_back(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let desired = state.desired;
     let url = desired.peer_url(&desired.nodes[key]);
@@ -47,8 +47,8 @@ pub(crate) fn is_expected_back(state: &ClusterState<'_>, key: &NodeKey) -> bool 
         && !state.is_recorded_peer_url(key, &url)
 }
 
-/// The entry of a voter whose peer URL differs from the configured one. A learner rejoins instead, because updating its
-/// URL clears the learner flag before etcd 3.5.31 and 3.6.12.
+/// The entry of a voter whose peer URL differs from the configured one. A learner rejoins instead,
+/// because updating its URL clears the learner flag before etcd 3.5.31 and 3.6.12.
 pub(crate) fn outdated<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> Option<&'a MemberFact> {
     let url = state.desired.peer_url(&state.desired.nodes[key]);
     match state.standing(key) {

@@ -1,4 +1,5 @@
-//! Other services on the ports of members, typically the unit of the previous tool that configuration management has restored.
+//! Other services on the ports of members, typically the unit of the previous tool that
+//! configuration management has restored.
 //!
 //! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
 
@@ -27,11 +28,7 @@ pub(crate) fn drift(state: &ClusterState<'_>) -> Vec<String> {
     let of_node = |key| {
         let conflicts = state.port_conflicts(key).iter();
         conflicts.map(move |conflict| {
-            format!(
-                "{}: {}",
-                state.desired.label(key),
-                describe(state.desired, key, conflict)
-            )
+            format!("{}: {}", state.desired.label(key), describe(state.desired, key, conflict))
         })
     };
     state.nodes().flat_map(of_node).collect()
@@ -42,32 +39,40 @@ pub(crate) fn is_port_taken(state: &ClusterState<'_>) -> bool {
     state.nodes().any(|key| state.port_holder(key).is_some())
 }
 
-/// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
+/// Why no step may run: a member that is stopped or restarted could lose its ports to the other
+/// service.
 pub(crate) fn blocker(state: &ClusterState<'_>) -> Option<Blocker> {
     let conflicts = drift(state);
-    (!conflicts.is_empty()).then(|| Blocker::PortConflict {
-        conflicts,
-        is_listening: is_port_taken(state),
-    })
+    (!conflicts.is_empty())
+        .then(|| Blocker::PortConflict { conflicts, is_listening: is_port_taken(state) })
 }
 
-/// Refuses a host on which an enabled etcd would compete with a new member. `except` is the unit that the member replaces.
+/// Refuses a host on which an enabled etcd would compete with a new member. `except` is the unit
+/// that the member replaces.
 pub(crate) fn refuse_enabled(
     state: &ClusterState<'_>,
     key: &NodeKey,
     except: Option<&str>,
     problems: &mut Problems,
 ) {
-    let conflicts = state
-        .host(key)
-        .into_iter()
-        .flat_map(|host| &host.port_conflicts);
+    let conflicts = state.host(key).into_iter().flat_map(|host| &host.port_conflicts);
     // The check of the ports reports services that listen.
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
         let (service, host) = (&conflict.service, &state.desired.nodes[key].host);
         if except != Some(service.as_str()) {
-            problems.error(NODES.key(key.as_str()), format!("Another etcd on {host} is configured for the same ports"), format!("{}. At the next boot it could start first and serve clients another database. Nothing was \
-                     changed.", describe(state.desired, key, conflict))).hint(format!("Run `systemctl disable --now {service}` on {host}, or choose other ports."));
+            problems
+                .error(
+                    NODES.key(key.as_str()),
+                    format!("Another etcd on {host} is configured for the same ports"),
+                    format!(
+                        "{}. At the next boot it could start first and serve clients another \
+                         database. Nothing was changed.",
+                        describe(state.desired, key, conflict)
+                    ),
+                )
+                .hint(format!(
+                    "Run `systemctl disable --now {service}` on {host}, or choose other ports."
+                ));
         }
     }
 }
@@ -98,8 +103,8 @@ mod tests {
         host_mut(&mut facts, "2").port_conflicts = conflict(Some("10.0.1.12:2379"));
         assert_eq!(
             desired.status(&facts),
-            "2 of 3 members healthy; node 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 in place of \
-             etcd-k8s-2.service and is not a member of this cluster"
+            "2 of 3 members healthy; node 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 \
+             in place of etcd-k8s-2.service and is not a member of this cluster"
         );
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Critical);
         assert!(planned(&desired, &facts).starts_with("blocked: node 2 (10.0.1.12): etcd.service"));
@@ -112,9 +117,8 @@ mod tests {
         host_mut(&mut facts, "1").port_conflicts = conflict(None);
         assert_eq!(
             desired.drift(&facts),
-            [
-                "node 1 (10.0.1.11): etcd.service is enabled and uses the ports of etcd-k8s-1.service"
-            ]
+            ["node 1 (10.0.1.11): etcd.service is enabled and uses the ports of \
+              etcd-k8s-1.service"]
         );
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
         *host_mut(&mut facts, "1") = bare(&desired, &key("1"));

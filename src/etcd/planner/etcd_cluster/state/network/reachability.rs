@@ -25,17 +25,9 @@ pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
 
 /// The previous peer addresses that no node has any longer.
 pub fn former_peer_ports(desired: &Desired) -> Vec<String> {
-    let listeners = desired
-        .change
-        .former_places
-        .values()
-        .map(|place| place.listener);
-    let vacated = listeners.filter(|listener| {
-        desired
-            .nodes
-            .values()
-            .all(|node| node.address != listener.ip())
-    });
+    let listeners = desired.change.former_places.values().map(|place| place.listener);
+    let vacated = listeners
+        .filter(|listener| desired.nodes.values().all(|node| node.address != listener.ip()));
     vacated.map(|listener| listener.to_string()).collect()
 }
 
@@ -50,55 +42,41 @@ const REJECTED: &str = "the port is open, but a firewall rejects the connection"
 fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey) -> bool {
     let desired = state.desired;
     let node = &desired.nodes[to];
-    let listens = state
-        .host(to)
-        .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
-    listens
-        && state
-            .host(from)
-            .is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
+    let listens =
+        state.host(to).is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
+    listens && state.host(from).is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
 }
 
-/// Why no further member may move to another port or address: peers cannot reach one that has moved.
+/// Why no further member may move to another port or address: peers cannot reach one that has
+/// moved.
 pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<Blocker> {
     let keys = || state.nodes();
     let moved = keys().filter(|key| {
         state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
     });
-    let rejected: Vec<&NodeKey> = moved
-        .filter(|to| keys().any(|from| is_rejected(state, from, to)))
-        .collect();
+    let rejected: Vec<&NodeKey> =
+        moved.filter(|to| keys().any(|from| is_rejected(state, from, to))).collect();
     let ports = cut_off(state, &rejected);
-    (!ports.is_empty()).then(|| Blocker::PeerPortRejected {
-        ports,
-        hint: firewall_hint(state),
-    })
+    (!ports.is_empty()).then(|| Blocker::PeerPortRejected { ports, hint: firewall_hint(state) })
 }
 
 fn peer_port(desired: &Desired, node: &Node) -> String {
     host_port(&node.advertise, desired.peer_port)
 }
 
-/// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped, because they may be down.
+/// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped,
+/// because they may be down.
 pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
     let blocked_connections = blocked_connections(state);
-    let of_nodes = blocked_connections
-        .into_iter()
-        .filter_map(|(key, (port, callers))| {
-            let callers = callers.into_iter();
-            let callers: Vec<_> = callers
-                .filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller))
-                .collect();
-            let (_, why) = callers.first()?;
-            let hosts = callers
-                .iter()
-                .map(|(caller, _)| &*state.desired.nodes[*caller].host);
-            let hosts: Vec<&str> = hosts.collect();
-            Some(format!(
-                "{port} cannot be reached from {} ({why})",
-                hosts.join(", ")
-            ))
-        });
+    let of_nodes = blocked_connections.into_iter().filter_map(|(key, (port, callers))| {
+        let callers = callers.into_iter();
+        let callers: Vec<_> =
+            callers.filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller)).collect();
+        let (_, why) = callers.first()?;
+        let hosts = callers.iter().map(|(caller, _)| &*state.desired.nodes[*caller].host);
+        let hosts: Vec<&str> = hosts.collect();
+        Some(format!("{port} cannot be reached from {} ({why})", hosts.join(", ")))
+    });
     of_nodes.collect()
 }
 
@@ -106,13 +84,7 @@ pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
 fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a> {
-    let observed_nodes = || {
-        state
-            .desired
-            .nodes
-            .iter()
-            .filter(|(key, _)| state.host(key).is_some())
-    };
+    let observed_nodes = || state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some());
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
         let port = peer_port(state.desired, node);
@@ -132,7 +104,8 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a
     blocked_connections
 }
 
-/// The hint for blocked peer connections, with the command for the firewall of each host that cannot be reached.
+/// The hint for blocked peer connections, with the command for the firewall of each host that
+/// cannot be reached.
 pub fn firewall_hint(state: &ClusterState<'_>) -> String {
     let desired = state.desired;
     let blocked = blocked_connections(state).into_keys();
@@ -147,7 +120,8 @@ pub fn firewall_hint(state: &ClusterState<'_>) -> String {
     )
 }
 
-/// Warns before a cluster is created. This is not an error, because the same apply may open the port.
+/// Warns before a cluster is created. This is not an error, because the same apply may open the
+/// port.
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let all: Vec<&NodeKey> = state.nodes().collect();
     let sentences = cut_off(state, &all);
@@ -156,10 +130,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
             .warning(
                 Config::PEER_PORT,
                 "Members will not reach each other",
-                format!(
-                    "{}. No member will be started until this is fixed.",
-                    sentences.join("; ")
-                ),
+                format!("{}. No member will be started until this is fixed.", sentences.join("; ")),
             )
             .hint(firewall_hint(state).replacen('o', "O", 1));
     }
@@ -203,19 +174,10 @@ mod tests {
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
             Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail());
         let about = |node: &str| cut_off(&ClusterState::new(&desired, &facts), &[&key(node)]);
-        assert_eq!(
-            about("1"),
-            ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]
-        );
+        assert_eq!(about("1"), ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]);
         assert_eq!(about("3").len(), 2);
         lose(&mut facts, "3");
-        assert_eq!(
-            cut_off(
-                &ClusterState::new(&desired, &facts),
-                &[&key("1"), &key("2")]
-            ),
-            [""; 0]
-        );
+        assert_eq!(cut_off(&ClusterState::new(&desired, &facts), &[&key("1"), &key("2")]), [""; 0]);
     }
 
     #[test]
@@ -242,10 +204,7 @@ mod tests {
         let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
         host_mut(&mut facts, "1").refused.push(port.clone());
-        assert_eq!(
-            cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]),
-            [""; 0]
-        );
+        assert_eq!(cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]), [""; 0]);
         assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"

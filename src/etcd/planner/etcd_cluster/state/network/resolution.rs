@@ -1,6 +1,7 @@
 //! Advertised names that other members cannot resolve.
 //!
-//! Established connections keep working, so the cluster looks healthy until a member has to be sent a snapshot.
+//! Established connections keep working, so the cluster looks healthy until a member has to be sent
+//! a snapshot.
 
 use std::net::IpAddr;
 
@@ -19,22 +20,17 @@ impl Desired {
     pub fn peer_names(&self, key: &NodeKey) -> Vec<String> {
         let others = self.nodes.iter().filter(|(other, _)| *other != key);
         let names = others.map(|(_, node)| node.advertise.clone());
-        names
-            .filter(|name| name.parse::<IpAddr>().is_err())
-            .collect()
+        names.filter(|name| name.parse::<IpAddr>().is_err()).collect()
     }
 }
 
 impl ClusterState<'_> {
-    /// One sentence for each name that does not resolve. With `about`, only that node's name and the lookups on its
-    /// host count. Names of unreachable hosts are skipped, because they may have been deleted with the host.
+    /// One sentence for each name that does not resolve. With `about`, only that node's name and
+    /// the lookups on its host count. Names of unreachable hosts are skipped, because they may have
+    /// been deleted with the host.
     pub(crate) fn unresolved_names(&self, about: Option<&NodeKey>) -> Vec<String> {
-        let observed_nodes = || {
-            self.desired
-                .nodes
-                .iter()
-                .filter(|(key, _)| self.host(key).is_some())
-        };
+        let observed_nodes =
+            || self.desired.nodes.iter().filter(|(key, _)| self.host(key).is_some());
         let sentences = observed_nodes().filter_map(|(key, node)| {
             let failing = observed_nodes().filter(|(other, _)| {
                 *other != key
@@ -75,7 +71,10 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         problems.warning(
             NODES,
             format!("Cluster {}: members cannot resolve each other's names", state.desired.name),
-            format!("{obstacle}. Until then members cannot open new connections to that peer, and no member can join."),
+            format!(
+                "{obstacle}. Until then members cannot open new connections to that peer, and no \
+                 member can join."
+            ),
         );
     }
 }
@@ -104,11 +103,7 @@ mod tests {
         assert!(warned(&desired, &facts).contains(cause));
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
         assert_eq!(planned(&desired, &facts), "");
-        assert!(
-            ClusterState::new(&desired, &facts)
-                .unresolved_refusal(&key("2"))
-                .is_none()
-        );
+        assert!(ClusterState::new(&desired, &facts).unresolved_refusal(&key("2")).is_none());
         lose_data(&desired, &mut facts, "3");
         assert_eq!(
             planned(&desired, &facts),

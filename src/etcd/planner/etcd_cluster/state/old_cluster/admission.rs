@@ -52,11 +52,8 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
         all.filter(|(_, url, _)| *url == endpoint)
     };
     // Once a new member has joined, finishing the migration is the shortest way out of that mix.
-    let has_started = state
-        .members()
-        .into_iter()
-        .flatten()
-        .any(|member| is_of_node(desired, member));
+    let has_started =
+        state.members().into_iter().flatten().any(|member| is_of_node(desired, member));
     if !has_started
         && let Some(why) = all().find_map(|(_, _, etcd)| unsupported_authentication(endpoint, etcd))
     {
@@ -64,11 +61,14 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
     }
     if let Some((_, _, etcd)) = all().find(|(_, _, etcd)| !etcd.denied.is_empty()) {
         let hint = if desired.migration.is_plaintext() {
-            "Without TLS the provider cannot authenticate, so disable authentication for the migration"
+            "Without TLS the provider cannot authenticate, so disable authentication for the \
+             migration"
         } else if etcd.presented_name == ROOT_USER {
-            // etcd guarantees that root has the role root, so the member did not read the name (`AuthInfoFromCtx`).
-            "It ignores the certificate of root, because it runs without client-cert-auth. Set that option on the old \
-             members and restart them one at a time, or run `etcdctl auth disable` for the migration"
+            // etcd guarantees that root has the role root, so the member did not read the name
+            // (`AuthInfoFromCtx`).
+            "It ignores the certificate of root, because it runs without client-cert-auth. Set \
+             that option on the old members and restart them one at a time, or run `etcdctl auth \
+             disable` for the migration"
         } else {
             "Set admin_user = \"root\""
         };
@@ -99,16 +99,18 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
 fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
     match etcd.tls_fault {
         Some(TlsFault::ClientRejected) => format!(
-            "The member does not accept clients of issuer's CA. Append that CA's root to trusted-ca-file of the old members, \
-             and remove client-cert-allowed-hostname. {RESTART}. Clients of another CA need an etcd_client_certificate to move"
+            "The member does not accept clients of issuer's CA. Append that CA's root to \
+             trusted-ca-file of the old members, and remove client-cert-allowed-hostname. \
+             {RESTART}. Clients of another CA need an etcd_client_certificate to move"
         ),
         Some(TlsFault::UnknownIssuer) => format!(
-            "The CA of issuer did not sign the member's server certificate. Import the CA that did. If the peers have \
-             another one, use take_over instead, or {BY_SNAPSHOT}"
+            "The CA of issuer did not sign the member's server certificate. Import the CA that \
+             did. If the peers have another one, use take_over instead, or {BY_SNAPSHOT}"
         ),
         Some(TlsFault::InvalidServer) => format!(
-            "The member's server certificate must be current, name that address, not be a CA certificate, and use neither \
-             SHA-1 nor an RSA key below 2048 bits. Reissue it from the CA of issuer, or {BY_SNAPSHOT}"
+            "The member's server certificate must be current, name that address, not be a CA \
+             certificate, and use neither SHA-1 nor an RSA key below 2048 bits. Reissue it from \
+             the CA of issuer, or {BY_SNAPSHOT}"
         ),
         _ if desired.migration.is_plaintext() => "Check the URL and the firewall".to_owned(),
         _ => "Check the URL and the firewall, and that issuer signs with the CA of the old members"
@@ -116,27 +118,34 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
     }
 }
 
-/// A learner could not connect to such a member. Other defects of a peer certificate are for etcd to judge.
+/// A learner could not connect to such a member. Other defects of a peer certificate are for etcd
+/// to judge.
 fn unreachable_peer(node: &str, endpoint: &str, peer: &EtcdFact) -> Option<String> {
     match peer.tls_fault {
         Some(TlsFault::UnknownIssuer) => Some(format!(
-            "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and new members trust one CA for \
-             peers and clients. Use take_over instead, or {BY_SNAPSHOT}"
+            "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and \
+             new members trust one CA for peers and clients. Use take_over instead, or \
+             {BY_SNAPSHOT}"
         )),
         Some(TlsFault::ClientRejected) => Some(format!(
-            "the member at {endpoint} rejects the peer certificates of the new members. Remove peer-cert-allowed-cn and \
-             peer-cert-allowed-hostname from the old members, and add the root of issuer to peer-trusted-ca-file. {RESTART}"
+            "the member at {endpoint} rejects the peer certificates of the new members. Remove \
+             peer-cert-allowed-cn and peer-cert-allowed-hostname from the old members, and add \
+             the root of issuer to peer-trusted-ca-file. {RESTART}"
         )),
         Some(TlsFault::InvalidServer) => None,
-        Some(TlsFault::UnusableFile) | None => (!peer.reachable).then(|| format!(
-            "{node} cannot query the first peer URL of the member at {endpoint}: {}. Check the firewall. Remove \
-             peer-cert-allowed-cn and peer-cert-allowed-hostname if the member has them",
-            peer.error
-        )),
+        Some(TlsFault::UnusableFile) | None => (!peer.reachable).then(|| {
+            format!(
+                "{node} cannot query the first peer URL of the member at {endpoint}: {}. Check \
+                 the firewall. Remove peer-cert-allowed-cn and peer-cert-allowed-hostname if the \
+                 member has them",
+                peer.error
+            )
+        }),
     }
 }
 
-/// etcd's upgrade guide for 3.5 excludes clusters with authentication, whose log entries have another format.
+/// etcd's upgrade guide for 3.5 excludes clusters with authentication, whose log entries have
+/// another format.
 fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String> {
     if !etcd.linearizable || Minor::parse(&etcd.version) != Some(Minor::OLDEST_JOINED) {
         return None;
@@ -144,9 +153,10 @@ fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String>
     let runs = format!("the member at {endpoint} runs etcd {}", etcd.version);
     if etcd.is_authentication_on || !etcd.denied.is_empty() {
         return Some(format!(
-            "{runs} with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which \
-             keeps all users and roles but gives every client full access, and enable it again once the old members are \
-             removed. To keep it enabled, {BY_SNAPSHOT} instead"
+            "{runs} with authentication, which etcd does not support beside 3.5 members. Run \
+             `etcdctl auth disable`, which keeps all users and roles but gives every client full \
+             access, and enable it again once the old members are removed. To keep it enabled, \
+             {BY_SNAPSHOT} instead"
         ));
     }
     (!etcd.is_authentication_off).then(|| {
@@ -154,7 +164,8 @@ fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String>
     })
 }
 
-/// New members must have the minor version of the old ones. No release of 3.4 is supported, but 3.5 can run beside it.
+/// New members must have the minor version of the old ones. No release of 3.4 is supported, but 3.5
+/// can run beside it.
 fn unsupported_versions(desired: &Desired, responses: &[(&str, &EtcdFact)]) -> Option<String> {
     let mut needed = BTreeMap::new();
     for (endpoint, etcd) in responses {
@@ -163,18 +174,18 @@ fn unsupported_versions(desired: &Desired, responses: &[(&str, &EtcdFact)]) -> O
             Minor::parse(&etcd.version).filter(|minor| *minor >= Minor::OLDEST_JOINED)
         else {
             return Some(format!(
-                "{runs}, but learners need at least 3.4. Upgrade the old members first, or {BY_SNAPSHOT}"
+                "{runs}, but learners need at least 3.4. Upgrade the old members first, or \
+                 {BY_SNAPSHOT}"
             ));
         };
         if !etcd.downgrade_target.is_empty() {
             return Some(format!(
-                "{runs}, and a downgrade to {} is in progress. Finish it, or run `etcdctl downgrade cancel`",
+                "{runs}, and a downgrade to {} is in progress. Finish it, or run `etcdctl \
+                 downgrade cancel`",
                 etcd.downgrade_target
             ));
         }
-        needed
-            .entry(minor.0.max(Minor::OLDEST_JOINED.0 + 1))
-            .or_insert(runs);
+        needed.entry(minor.0.max(Minor::OLDEST_JOINED.0 + 1)).or_insert(runs);
     }
     let (minor, runs) = needed.pop_first()?;
     if let Some((_, other)) = needed.pop_last() {
@@ -196,8 +207,8 @@ fn unsuitable(desired: &Desired, endpoint: &str, etcd: &EtcdFact) -> Option<Stri
     // A new member that exceeds its quota would raise the alarm for the whole cluster.
     is_nearly_full(desired, etcd.database_size_bytes).then(|| {
         format!(
-            "the database at {endpoint} has {}, which is too close to the quota of {} or above it. \
-             Raise quota_backend_bytes",
+            "the database at {endpoint} has {}, which is too close to the quota of {} or above \
+             it. Raise quota_backend_bytes",
             mebibytes(etcd.database_size_bytes),
             mebibytes(desired.quota_bytes())
         )
@@ -222,16 +233,15 @@ fn other_cluster(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> O
     }
     let mut listed = state.members().into_iter().flatten();
     match listed.find(|member| is_of_node(desired, member)) {
-        Some(member) if !state.is_bootstrapped() => Some(format!(
-            "{} has the peer URL of a node. Choose another peer_port",
-            label(member)
-        )),
+        Some(member) if !state.is_bootstrapped() => {
+            Some(format!("{} has the peer URL of a node. Choose another peer_port", label(member)))
+        }
         Some(_) => None,
         // If the old cluster was recreated, that data may be the only copy.
         None => keys().find(|key| state.has_data(key)).map(|key| {
             format!(
-                "{} has data, but the cluster at {first} lists none of the nodes. If a destroy was \
-                 interrupted, run it again",
+                "{} has data, but the cluster at {first} lists none of the nodes. If a destroy \
+                 was interrupted, run it again",
                 desired.label(key)
             )
         }),
@@ -245,15 +255,15 @@ fn mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option
     for (endpoint, etcd) in responses {
         if !ids.insert(etcd.member_id) || old.iter().all(|member| member.id != etcd.member_id) {
             return Some(format!(
-                "{endpoint} does not lead to a further old member. List exactly one URL for each in \
-                 join_endpoints, and no load balancer"
+                "{endpoint} does not lead to a further old member. List exactly one URL for each \
+                 in join_endpoints, and no load balancer"
             ));
         }
     }
     if let Some(member) = old.iter().find(|member| !ids.contains(&member.id)) {
         return Some(format!(
-            "{} is in the member list, but at none of join_endpoints. Add its client URL, or remove \
-             it with `etcdctl member remove {:x}`",
+            "{} is in the member list, but at none of join_endpoints. Add its client URL, or \
+             remove it with `etcdctl member remove {:x}`",
             label(member),
             member.id
         ));
@@ -265,8 +275,8 @@ fn mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option
     };
     old.iter().find(differs).map(|member| {
         format!(
-            "the peer URL of {} has another scheme than join_endpoints. The old members must use TLS \
-             for both peers and clients, or for neither",
+            "the peer URL of {} has another scheme than join_endpoints. The old members must use \
+             TLS for both peers and clients, or for neither",
             label(member)
         )
     })

@@ -1,4 +1,5 @@
-//! The members of the cluster that a migration joins, as their client API shows them. Nothing else is known about them.
+//! The members of the cluster that a migration joins, as their client API shows them. Nothing else
+//! is known about them.
 
 mod admission;
 
@@ -19,7 +20,8 @@ use crate::{
     observation::{facts::HostFacts, observed::Observed},
 };
 
-/// Whether the old members must be queried: a migration is in progress, and they are not known to have left.
+/// Whether the old members must be queried: a migration is in progress, and they are not known to
+/// have left.
 pub fn may_have_old_members(state: &ClusterState<'_>) -> bool {
     let is_unknown = state.members().is_none();
     state.desired.is_migrating() && (is_unknown || !state.old_members().is_empty())
@@ -30,23 +32,19 @@ pub(crate) fn is_removal_started(state: &ClusterState<'_>) -> bool {
     state.old_members().len() < state.desired.migration.endpoints.len()
 }
 
-/// Whether clients can have moved: all nodes are voters, or a quorum of them is and old members are being removed.
+/// Whether clients can have moved: all nodes are voters, or a quorum of them is and old members are
+/// being removed.
 pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
     let is_voter = |key: &&NodeKey| matches!(state.standing(key), Standing::Voter(_));
-    let (nodes, voters) = (
-        state.desired.nodes.len(),
-        state.nodes().filter(is_voter).count(),
-    );
+    let (nodes, voters) = (state.desired.nodes.len(), state.nodes().filter(is_voter).count());
     voters == nodes || (is_removal_started(state) && Quorum::of(nodes).is_met_by(voters))
 }
 
-/// Whether the default `data_dir` on a host is left as it is, because an old member may use it and no new one does. Some
-/// releases of 3.4 do not start unless their data directory has the mode 0700.
+/// Whether the default `data_dir` on a host is left as it is, because an old member may use it and
+/// no new one does. Some releases of 3.4 do not start unless their data directory has the mode
+/// 0700.
 pub(crate) fn spares_home(desired: &Desired, host: &HostFacts) -> bool {
-    let is_foreign = host
-        .files
-        .get(names::HOME)
-        .is_some_and(|home| !home.is_created);
+    let is_foreign = host.files.get(names::HOME).is_some_and(|home| !home.is_created);
     desired.migration.joins() && is_foreign && attribute_in_home(desired).is_none()
 }
 
@@ -54,9 +52,7 @@ pub(crate) fn spares_home(desired: &Desired, host: &HostFacts) -> bool {
 pub(crate) fn attribute_in_home(desired: &Desired) -> Option<AttributeName> {
     let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
     let mut disks = desired.disks.by_attribute();
-    disks
-        .find(|(_, path)| is_inside(path))
-        .map(|(attribute, _)| attribute)
+    disks.find(|(_, path)| is_inside(path)).map(|(attribute, _)| attribute)
 }
 
 /// A healthy old member that can receive membership requests.
@@ -75,14 +71,14 @@ pub struct OldPeer {
 /// A healthy old member, preferably the leader.
 pub fn old_peer(observed: &Observed) -> Option<OldPeer> {
     let responses = observed.old_responses();
-    let peers = responses
-        .filter(|(_, _, etcd)| observed.is_serving_voter(etcd))
-        .map(|(via, endpoint, etcd)| OldPeer {
+    let peers = responses.filter(|(_, _, etcd)| observed.is_serving_voter(etcd)).map(
+        |(via, endpoint, etcd)| OldPeer {
             via: via.clone(),
             endpoint: endpoint.to_owned(),
             member_id: etcd.member_id,
             leads: etcd.leader_id == etcd.member_id,
-        });
+        },
+    );
     peers.min_by_key(|peer| !peer.leads)
 }
 

@@ -105,18 +105,9 @@ fn unmanaged_voters_count_towards_the_quorum_size() {
 
 #[test]
 fn members_must_agree_on_the_cluster_and_the_leader() {
-    assert_eq!(
-        check(3, |observed| etcd_mut(observed, "3").cluster_id = 8),
-        "split"
-    );
-    assert_eq!(
-        check(3, |observed| etcd_mut(observed, "3").leader_id = 8),
-        "split"
-    );
-    assert_eq!(
-        check(3, |observed| etcd_mut(observed, "1").cluster_id = 8),
-        "split"
-    );
+    assert_eq!(check(3, |observed| etcd_mut(observed, "3").cluster_id = 8), "split");
+    assert_eq!(check(3, |observed| etcd_mut(observed, "3").leader_id = 8), "split");
+    assert_eq!(check(3, |observed| etcd_mut(observed, "1").cluster_id = 8), "split");
 }
 
 #[test]
@@ -185,10 +176,7 @@ fn planned_repairs_count_only_in_the_preview() {
     assert!(!later(&observed, &["3"]));
     assert!(later(&observed, &["2", "3"]));
     // No earlier step changes the verdict.
-    assert!(!later(
-        &crate::etcd_cluster::fixture::observed(&desired),
-        &[]
-    ));
+    assert!(!later(&crate::etcd_cluster::fixture::observed(&desired), &[]));
     // A member's own recovery does not count.
     assert!(!later(&observed, &["1", "3"]));
 }
@@ -202,7 +190,7 @@ fn names_unhealthy_members_and_the_reason() {
         may_disrupt(&ClusterState::new(&desired, &observed), &key("1")).expect_err("no quorum");
     assert_eq!(
         reason.to_string(),
-        "the cluster would lose quorum without node 1 (10.0.1.11): it needs 2 healthy members \
-         and would have 1 (node 3 (10.0.1.13) is unreachable: connection timed out)"
+        "the cluster would lose quorum without node 1 (10.0.1.11): it needs 2 healthy members and \
+         would have 1 (node 3 (10.0.1.13) is unreachable: connection timed out)"
     );
 }

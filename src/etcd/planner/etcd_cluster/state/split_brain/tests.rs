@@ -24,9 +24,8 @@ fn a_split_brain_blocks_the_plan_and_is_critical() {
         let own = etcd.member_id;
         etcd.members.retain(|member| member.id == own);
         (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-        let sentence = split_brain(&ClusterState::new(&cluster, &facts))
-            .expect("a split")
-            .to_string();
+        let sentence =
+            split_brain(&ClusterState::new(&cluster, &facts)).expect("a split").to_string();
         assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
         assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
         assert_eq!(cluster.drift(&facts), [sentence]);
@@ -52,11 +51,7 @@ fn a_voter_that_never_started_is_not_waited_for() {
     without_quorum(&mut facts);
     assert_eq!(crate::etcd_cluster::plan(&desired(1), &facts).blocked, []);
     let members = &mut etcd_mut(&mut facts, "1").members;
-    members.push(MemberFact {
-        name: String::new(),
-        peer_urls: Vec::new(),
-        ..members[0].clone()
-    });
+    members.push(MemberFact { name: String::new(), peer_urls: Vec::new(), ..members[0].clone() });
     assert!(planned(&desired(1), &facts).contains("\"member:1\""));
 }
 
@@ -69,10 +64,7 @@ fn one_member_does_not_take_over_from_a_majority_that_is_down() {
     etcd_mut(&mut facts, "2").linearizable = false;
     lose(&mut facts, "3");
     let plan = planned(&desired(3), &facts);
-    assert!(
-        plan.starts_with("blocked: ") && plan.contains("may have newer writes"),
-        "{plan}"
-    );
+    assert!(plan.starts_with("blocked: ") && plan.contains("may have newer writes"), "{plan}");
 }
 
 /// Member 1 was started with `force-new-cluster`, and the others are stopped.
@@ -91,24 +83,15 @@ fn data_of_a_stopped_majority_is_not_moved_aside() {
     let diagnosis = excluded_majority(&ClusterState::new(&cluster, &observed))
         .expect("a split brain")
         .to_string();
-    assert!(
-        diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "),
-        "{diagnosis}"
-    );
-    assert_eq!(
-        planned(&cluster, &observed),
-        format!("blocked: {diagnosis}\n")
-    );
+    assert!(diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "), "{diagnosis}");
+    assert_eq!(planned(&cluster, &observed), format!("blocked: {diagnosis}\n"));
     // One remaining copy can have the newer writes too.
     lose_data(&cluster, &mut observed, "3");
     assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
     lose_data(&cluster, &mut observed, "2");
     let plan = crate::etcd_cluster::plan(&cluster, &observed);
     assert_eq!(plan.blocked, []);
-    assert!(
-        plan.steps.contains(&Step::AddLearner { node: key("2") }),
-        "{plan:?}"
-    );
+    assert!(plan.steps.contains(&Step::AddLearner { node: key("2") }), "{plan:?}");
 }
 
 #[test]
@@ -118,11 +101,7 @@ fn unreachable_hosts_count_towards_the_excluded_majority() {
         stop(&mut facts, node);
         unlist(&mut facts, node);
     }
-    assert_eq!(
-        excluded_majority(&ClusterState::new(&cluster, &facts)),
-        None,
-        "a majority serves"
-    );
+    assert_eq!(excluded_majority(&ClusterState::new(&cluster, &facts)), None, "a majority serves");
     lose(&mut facts, "3");
     unlist(&mut facts, "3");
     assert!(excluded_majority(&ClusterState::new(&cluster, &facts)).is_some());
@@ -139,17 +118,10 @@ fn hosts_that_a_restore_block_gave_up_rejoin() {
             revision_bump: 0,
             is_done: true,
         });
-        host_mut(observed, node)
-            .owner
-            .as_mut()
-            .expect("an owner")
-            .manifest = manifest.to_json();
+        host_mut(observed, node).owner.as_mut().expect("an owner").manifest = manifest.to_json();
     };
     mark(&mut observed, "1");
-    assert_eq!(
-        excluded_majority(&ClusterState::new(&cluster, &observed)),
-        None
-    );
+    assert_eq!(excluded_majority(&ClusterState::new(&cluster, &observed)), None);
     // A member that joined after that restore is protected again.
     mark(&mut observed, "2");
     assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
@@ -158,10 +130,7 @@ fn hosts_that_a_restore_block_gave_up_rejoin() {
 #[test]
 fn data_left_by_a_failed_scale_up_is_no_split_brain() {
     let growing = desired(3).with(|next| next.change.new_nodes = vec![key("2"), key("3")]);
-    assert_eq!(
-        excluded_majority(&ClusterState::new(&growing, &forced())),
-        None
-    );
+    assert_eq!(excluded_majority(&ClusterState::new(&growing, &forced())), None);
 }
 
 #[test]
@@ -188,10 +157,7 @@ fn a_reverted_scale_down_is_no_split_brain() {
         stop(&mut facts, node);
         unlist(&mut facts, node);
     }
-    assert_eq!(
-        excluded_majority(&ClusterState::new(&cluster, &facts)),
-        None
-    );
+    assert_eq!(excluded_majority(&ClusterState::new(&cluster, &facts)), None);
     let join = Step::AddLearner { node: key("2") };
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.blocked, []);
@@ -201,24 +167,19 @@ fn a_reverted_scale_down_is_no_split_brain() {
     assert!(excluded_majority(&ClusterState::new(&cluster, &facts)).is_some());
 }
 
-/// Asserts that the plan is blocked, and that `drift`, `status` and `doctor` give the same diagnosis.
+/// Asserts that the plan is blocked, and that `drift`, `status` and `doctor` give the same
+/// diagnosis.
 #[track_caller]
 fn expect_reported(cluster: &Desired, facts: &Observed) {
-    let diagnosis = split_brain(&ClusterState::new(cluster, facts))
-        .expect("a split brain")
-        .to_string();
+    let diagnosis =
+        split_brain(&ClusterState::new(cluster, facts)).expect("a split brain").to_string();
     assert_eq!(planned(cluster, facts), format!("blocked: {diagnosis}\n"));
     assert_eq!(cluster.drift(facts), std::slice::from_ref(&diagnosis));
     assert!(cluster.status(facts).ends_with(&diagnosis));
     let findings = diagnose(cluster, facts, &[]);
-    let finding = findings
-        .iter()
-        .find(|finding| finding.problem.sentence == diagnosis);
+    let finding = findings.iter().find(|finding| finding.problem.sentence == diagnosis);
     let finding = finding.expect("a finding");
-    assert_eq!(
-        (finding.problem.health, &finding.action),
-        (Health::Critical, &None)
-    );
+    assert_eq!((finding.problem.health, &finding.action), (Health::Critical, &None));
 }
 
 #[test]
@@ -248,18 +209,8 @@ fn a_forced_member_is_reported_whatever_the_other_side_does() {
 fn a_stopped_member_with_force_new_cluster_is_not_started() {
     let (cluster, mut facts) = (desired(3), observed(&desired(3)));
     let (file, line) = ("/etc/etcd/etcd-k8s-3-conf.yaml", "initial-cluster-state:");
-    edit(
-        &mut facts,
-        "3",
-        file,
-        line,
-        &format!("force-new-cluster: true\n{line}"),
-    );
-    assert_eq!(
-        split_brain(&ClusterState::new(&cluster, &facts)),
-        None,
-        "it has not read the file"
-    );
+    edit(&mut facts, "3", file, line, &format!("force-new-cluster: true\n{line}"));
+    assert_eq!(split_brain(&ClusterState::new(&cluster, &facts)), None, "it has not read the file");
     stop(&mut facts, "3");
     expect_reported(&cluster, &facts);
 
@@ -299,10 +250,7 @@ fn replacing_another_node_does_not_hide_a_forced_member() {
         .to_string();
     assert!(diagnosis.contains("excludes node 2 "), "{diagnosis}");
     lose_data(&replaced, &mut facts, "2");
-    assert_eq!(
-        excluded_majority(&ClusterState::new(&replaced, &facts)),
-        None
-    );
+    assert_eq!(excluded_majority(&ClusterState::new(&replaced, &facts)), None);
 }
 
 #[test]
@@ -317,16 +265,11 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
     for node in ["1", "2"] {
         lose(&mut facts, node);
     }
-    let diagnosis = split_brain(&ClusterState::new(&cluster, &facts))
-        .expect("a split brain")
-        .to_string();
+    let diagnosis =
+        split_brain(&ClusterState::new(&cluster, &facts)).expect("a split brain").to_string();
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.steps, []);
-    assert!(
-        plan.blocked
-            .iter()
-            .any(|blocker| blocker.to_string() == diagnosis)
-    );
+    assert!(plan.blocked.iter().any(|blocker| blocker.to_string() == diagnosis));
 
     // A `restore` block can still give up the other hosts.
     let restore = Restore {
@@ -337,8 +280,5 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
     };
     let recovery = cluster.with(|next| next.restore = Some(restore));
     let steps = crate::etcd_cluster::plan(&recovery, &facts).steps;
-    assert!(
-        steps.contains(&Step::ForceNewCluster { node: key("3") }),
-        "{steps:?}"
-    );
+    assert!(steps.contains(&Step::ForceNewCluster { node: key("3") }), "{steps:?}");
 }

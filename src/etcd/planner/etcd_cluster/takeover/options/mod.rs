@@ -16,7 +16,8 @@ pub fn options_of(process: &Process) -> BTreeMap<String, String> {
     read_options(process).unwrap_or_default()
 }
 
-/// The options of a process. Like etcd, this ignores flags and environment variables if there is a configuration file.
+/// The options of a process. Like etcd, this ignores flags and environment variables if there is a
+/// configuration file.
 ///
 /// # Errors
 /// A clause that explains why the configuration file cannot be read.
@@ -66,7 +67,8 @@ fn variables(process: &Process) -> Values {
     variables.collect()
 }
 
-/// etcd takes no positional arguments, so a word that is not a flag is the value of the flag before it.
+/// etcd takes no positional arguments, so a word that is not a flag is the value of the flag before
+/// it.
 fn flags(arguments: &[String]) -> Values {
     fn flag(argument: &str) -> Option<&str> {
         let flag = argument.strip_prefix('-')?.trim_start_matches('-');

@@ -2,9 +2,7 @@ use super::*;
 
 fn shown(process: &Process) -> String {
     let options = read_options(process).map(|options| {
-        let lines = options
-            .iter()
-            .map(|(name, value)| format!("{name}={value}"));
+        let lines = options.iter().map(|(name, value)| format!("{name}={value}"));
         lines.collect::<Vec<_>>().join(" ")
     });
     options.unwrap_or_else(|error| error)
@@ -12,10 +10,7 @@ fn shown(process: &Process) -> String {
 
 fn command(arguments: &[&str]) -> Process {
     let arguments = ["etcd"].iter().chain(arguments);
-    Process {
-        arguments: arguments.map(|word| (*word).to_owned()).collect(),
-        ..Process::default()
-    }
+    Process { arguments: arguments.map(|word| (*word).to_owned()).collect(), ..Process::default() }
 }
 
 fn file(text: &str) -> String {
@@ -44,21 +39,24 @@ fn reads_a_number_in_every_spelling_of_etcd() {
 
 #[test]
 fn tls_blocks_become_flags() {
-    let text = "key-file: /ignored\nclient-transport-security: &tls # for clients\n  cert-file:  \"/a #1.crt\"\n  \
-                client-cert-auth: yes\npeer-transport-security:\n  <<: *tls\n  allowed-cn: [a, 'b']\n";
+    let text = "key-file: /ignored\nclient-transport-security: &tls # for clients\n  cert-file:  \
+                \"/a #1.crt\"\n  client-cert-auth: yes\npeer-transport-security:\n  <<: *tls\n  \
+                allowed-cn: [a, 'b']\n";
     assert_eq!(
         file(text),
-        "cert-file=/a #1.crt client-cert-auth=true peer-cert-allowed-cn=a,b peer-cert-file=/a #1.crt peer-client-cert-auth=true"
+        "cert-file=/a #1.crt client-cert-auth=true peer-cert-allowed-cn=a,b peer-cert-file=/a \
+         #1.crt peer-client-cert-auth=true"
     );
 }
 
 #[test]
 fn lists_folded_strings_and_durations_have_the_form_of_flags() {
-    let text = "log-outputs:\n- stderr\n- stdout\nadvertise-client-urls: >-\n  https://a:1,\n  https://b:1\n\
-                grpc-keepalive-timeout: 20000000000\nname: 'on'\n";
+    let text = "log-outputs:\n- stderr\n- stdout\nadvertise-client-urls: >-\n  https://a:1,\n  \
+                https://b:1\ngrpc-keepalive-timeout: 20000000000\nname: 'on'\n";
     assert_eq!(
         file(text),
-        "advertise-client-urls=https://a:1, https://b:1 grpc-keepalive-timeout=20s log-outputs=stderr,stdout name=on"
+        "advertise-client-urls=https://a:1, https://b:1 grpc-keepalive-timeout=20s \
+         log-outputs=stderr,stdout name=on"
     );
 }
 
@@ -69,10 +67,7 @@ fn an_unreadable_file_is_an_error_and_flags_do_not_replace_it() {
             .starts_with("its configuration /a.yaml cannot be parsed: line 2: ")
     );
     assert!(file("ETCD_NAME=a").ends_with("it is not a YAML mapping"));
-    assert_eq!(
-        file(""),
-        "its configuration /a.yaml is missing, empty or a symbolic link"
-    );
+    assert_eq!(file(""), "its configuration /a.yaml is missing, empty or a symbolic link");
     let levels = (1..40).map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}]", level - 1));
     let bomb = format!("a0: &a0 x\n{}", levels.collect::<Vec<_>>().join("\n"));
     assert!(file(&bomb).ends_with("nodes, but the limit is 20000"));
@@ -108,9 +103,7 @@ fn an_empty_variable_is_not_set() {
         ("ETCD_CLIENT_CERT_AUTH", "1"),
     ];
     let process = Process {
-        environment: variables
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into(),
+        environment: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         ..command(&[])
     };
     assert_eq!(shown(&process), "client-cert-auth=1 enable-pprof=true");

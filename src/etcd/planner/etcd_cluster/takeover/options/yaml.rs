@@ -1,12 +1,14 @@
-//! etcd's configuration file. etcd converts it from YAML 1.1 to JSON (`sigs.k8s.io/yaml`) and decodes that, so keys match in any
-//! case, a later key replaces an earlier one, and only the first document counts.
+//! etcd's configuration file. etcd converts it from YAML 1.1 to JSON (`sigs.k8s.io/yaml`) and
+//! decodes that, so keys match in any case, a later key replaces an earlier one, and only the first
+//! document counts.
 
 use std::collections::BTreeMap;
 
 use formats::text::normalize;
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 
-/// Limits on nesting, and on nodes and text after alias expansion. Any user of a host can start a process with a crafted file.
+/// Limits on nesting, and on nodes and text after alias expansion. Any user of a host can start a
+/// process with a crafted file.
 const MAX_DEPTH: usize = 32;
 const MAX_NODES: usize = 20_000;
 const MAX_BYTES: usize = 4 << 20;
@@ -15,12 +17,11 @@ const MAX_BYTES: usize = 4 << 20;
 const MAX_BLOCK_NAME_BYTES: usize = 1024;
 
 /// The TLS blocks, each with the prefix of its flags.
-const BLOCKS: [(&str, &str); 2] = [
-    ("client-transport-security", ""),
-    ("peer-transport-security", "peer-"),
-];
+const BLOCKS: [(&str, &str); 2] =
+    [("client-transport-security", ""), ("peer-transport-security", "peer-")];
 
-/// The keys of a TLS block whose flags have the same name. etcd ignores these flags at the top of the file.
+/// The keys of a TLS block whose flags have the same name. etcd ignores these flags at the top of
+/// the file.
 const TLS_KEYS: [&str; 7] = [
     "cert-file",
     "key-file",
@@ -71,9 +72,7 @@ pub(super) fn read(text: &str) -> Result<BTreeMap<String, String>, String> {
 
 fn check_limit(found: usize, limit: usize, unit: &str) -> Result<(), String> {
     if found > limit {
-        return Err(format!(
-            "it reaches {found} {unit}, but the limit is {limit}"
-        ));
+        return Err(format!("it reaches {found} {unit}, but the limit is {limit}"));
     }
     Ok(())
 }
@@ -83,10 +82,7 @@ fn flag_name(block: &str, key: &str) -> String {
     match BLOCKS.iter().find(|(name, _)| *name == block) {
         Some((_, prefix)) if TLS_KEYS.contains(&key) => format!("{prefix}{key}"),
         Some(_) if key.starts_with("allowed-") => {
-            format!(
-                "{}-cert-{key}",
-                block.trim_end_matches("-transport-security")
-            )
+            format!("{}-cert-{key}", block.trim_end_matches("-transport-security"))
         }
         _ => format!("{block}.{key}"),
     }
@@ -136,10 +132,8 @@ impl<'a> Reader<'a> {
         check_limit(depth, MAX_DEPTH, "levels of nesting")?;
         let (anchor, node) = match event {
             Event::Alias(anchor) => {
-                let (node, nodes, bytes) = self
-                    .anchors
-                    .get(&anchor)
-                    .ok_or("an anchor contains itself")?;
+                let (node, nodes, bytes) =
+                    self.anchors.get(&anchor).ok_or("an anchor contains itself")?;
                 self.nodes += nodes;
                 self.bytes += bytes;
                 check_limit(self.bytes, MAX_BYTES, "bytes after alias expansion")?;
@@ -149,10 +143,7 @@ impl<'a> Reader<'a> {
                 self.bytes += text.len();
                 let is_typed = tag.map_or(style == ScalarStyle::Plain, |tag| tag.suffix != "str");
                 let resolved = is_typed.then(|| resolve(&text)).flatten();
-                (
-                    anchor,
-                    Node::Scalar(resolved.unwrap_or_else(|| text.into_owned())),
-                )
+                (anchor, Node::Scalar(resolved.unwrap_or_else(|| text.into_owned())))
             }
             Event::SequenceStart(anchor, _) => {
                 let nodes = self.children(&Event::SequenceEnd, depth)?;
@@ -183,7 +174,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A mapping from alternating keys and values. In go-yaml v2, a merge (`<<`) also replaces the keys before it.
+/// A mapping from alternating keys and values. In go-yaml v2, a merge (`<<`) also replaces the keys
+/// before it.
 fn mapping(nodes: Vec<Node>) -> Node {
     let (mut entries, mut nodes) = (BTreeMap::new(), nodes.into_iter());
     while let Some((key, value)) = nodes.next().zip(nodes.next()) {

@@ -14,8 +14,8 @@ fn adopted() -> (Desired, Observed) {
     }
     assert_eq!(
         planned(&desired, &observed),
-        "adopt the running member of node 1\nadopt the running member of node 2\nadopt the running \
-         member of node 3\n"
+        "adopt the running member of node 1\nadopt the running member of node 2\nadopt the \
+         running member of node 3\n"
     );
     for node in ["1", "2", "3"] {
         record_manifest(&desired, &mut observed, node, Note::Bootstrapped);
@@ -27,21 +27,11 @@ fn adopted() -> (Desired, Observed) {
 fn adopted_members_keep_running_until_converge_is_set() {
     let (desired, mut observed) = adopted();
     assert_eq!(planned(&desired, &observed), "");
-    assert_eq!(
-        (desired.drift(&observed).len(), &*desired.status(&observed)),
-        (0, "ready")
-    );
-    let stored = Observed::load(&observed.store())
-        .expect("read")
-        .expect("facts");
-    assert!(
-        desired.is_same(&observed, &stored),
-        "a refresh sees nothing new"
-    );
+    assert_eq!((desired.drift(&observed).len(), &*desired.status(&observed)), (0, "ready"));
+    let stored = Observed::load(&observed.store()).expect("read").expect("facts");
+    assert!(desired.is_same(&observed, &stored), "a refresh sees nothing new");
     let restarts = |next: &Desired, observed: &Observed| {
-        planned(&next.clone().succeeding(&desired), observed)
-            .matches("with one restart")
-            .count()
+        planned(&next.clone().succeeding(&desired), observed).matches("with one restart").count()
     };
     assert_eq!(restarts(&requested(3), &stored), 3);
     let mut next = desired.clone();
@@ -91,13 +81,8 @@ fn a_lost_copy_is_drift_also_after_converging() {
         take(&desired, &mut observed, node);
     }
     let path = "/etc/etcd/ssl/etcd-k8s-2-kept-peer.crt";
-    host_mut(&mut observed, "2")
-        .certificates
-        .insert(path.to_owned(), CertificateFact::default());
-    assert_eq!(
-        desired.drift(&observed),
-        [format!("node 2 (10.0.1.12): {path} is missing")]
-    );
+    host_mut(&mut observed, "2").certificates.insert(path.to_owned(), CertificateFact::default());
+    assert_eq!(desired.drift(&observed), [format!("node 2 (10.0.1.12): {path} is missing")]);
     assert_eq!(
         planned(&desired, &observed),
         "copy the certificates of etcd-k8s-2.service on node 2\n"
@@ -177,11 +162,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
         config.options.extra_options = option.into_iter().collect();
         read(&config)
     };
-    let (unset, off, on) = (
-        configured(None),
-        configured(Some("false")),
-        configured(Some("true")),
-    );
+    let (unset, off, on) = (configured(None), configured(Some("false")), configured(Some("true")));
     let (with, without) = (observed(&unset), observed(&off));
     let file = with.configuration(&unset, &key("1")).expect("a file");
     assert!(file.contains("enable-grpc-gateway: true"), "{file}");
@@ -204,25 +185,14 @@ fn missing_certificate_copy_is_renewed_before_members_converge() {
     assert_ne!(converge_errors(&before, &next, &observed), "");
     // With its copies in place, an unresponsive member blocks the apply.
     let blocked = plan(&next, &observed).blocked;
-    assert!(
-        matches!(blocked[..], [Blocker::CannotAdopt { .. }]),
-        "{blocked:?}"
-    );
+    assert!(matches!(blocked[..], [Blocker::CannotAdopt { .. }]), "{blocked:?}");
 
     let copy = format!("{}.crt", stem(&next.name, &key("2"), Role::Server));
-    host_mut(&mut observed, "2")
-        .certificates
-        .insert(copy, CertificateFact::default());
+    host_mut(&mut observed, "2").certificates.insert(copy, CertificateFact::default());
     assert_eq!(converge_errors(&before, &next, &observed), "");
     let plan = plan(&next, &observed);
     let wave = plan.wave();
-    assert!(
-        matches!(wave[..], [Step::KeepCertificates { .. }]),
-        "{plan:?}"
-    );
-    let takeovers = plan
-        .steps
-        .iter()
-        .filter(|step| matches!(step, Step::TakeOver { .. }));
+    assert!(matches!(wave[..], [Step::KeepCertificates { .. }]), "{plan:?}");
+    let takeovers = plan.steps.iter().filter(|step| matches!(step, Step::TakeOver { .. }));
     assert_eq!(takeovers.count(), 3, "{plan:?}");
 }

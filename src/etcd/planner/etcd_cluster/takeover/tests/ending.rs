@@ -20,15 +20,9 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     for (written, remaining) in [(Trust::Both, 2), (Trust::Issuer, 1)] {
         let stage = at_stage(written);
         let mut facts = observed(&stage);
-        assert_eq!(
-            stages_to_issuer(&ClusterState::new(&configured, &facts)).len(),
-            1
-        );
+        assert_eq!(stages_to_issuer(&ClusterState::new(&configured, &facts)).len(), 1);
         record_manifest(&stage, &mut facts, "1", Note::NeedsRestart);
-        assert_eq!(
-            stages_to_issuer(&ClusterState::new(&configured, &facts)).len(),
-            remaining
-        );
+        assert_eq!(stages_to_issuer(&ClusterState::new(&configured, &facts)).len(), remaining);
     }
 }
 
@@ -74,19 +68,12 @@ fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
     assert!(copies(&facts));
     let origin =
         Origin::of_copies(&ClusterState::new(&stage, &facts), &key("2")).expect("an origin");
-    assert!(needs_copies(
-        &ClusterState::new(&stage, &facts),
-        &key("2"),
-        &origin
-    ));
+    assert!(needs_copies(&ClusterState::new(&stage, &facts), &key("2"), &origin));
 
     let mut wiped = facts.clone();
     lose_data(&stage, &mut wiped, "2");
     let outdated = stale_copies(&ClusterState::new(&stage, &wiped), &key("2"));
-    assert_eq!(
-        outdated, [""; 0],
-        "the member rejoins with new certificates"
-    );
+    assert_eq!(outdated, [""; 0], "the member rejoins with new certificates");
     record_manifest(&stage, &mut facts, "2", Note::Started);
     assert!(!copies(&facts), "the member no longer reads them");
 }
@@ -103,11 +90,7 @@ fn lost_roots_are_restored_without_the_original_keys() {
     );
     let origin =
         Origin::of_copies(&ClusterState::new(&stage, &facts), &key("2")).expect("an origin");
-    assert!(!needs_copies(
-        &ClusterState::new(&stage, &facts),
-        &key("2"),
-        &origin
-    ));
+    assert!(!needs_copies(&ClusterState::new(&stage, &facts), &key("2"), &origin));
 }
 
 #[test]
@@ -125,20 +108,13 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
         let problems = Desired::check(Stage::PlanChange, &view).0;
         problems.iter().any(|problem| {
             problem.is_error()
-                && problem
-                    .summary
-                    .starts_with("A lost certificate cannot be restored")
+                && problem.summary.starts_with("A lost certificate cannot be restored")
         })
     };
-    assert!(
-        !is_refused(requested(3), &facts),
-        "the originals were not observed"
-    );
-    for (present, key_user, expected) in [
-        (true, "etcd", false),
-        (true, "", true),
-        (false, "etcd", true),
-    ] {
+    assert!(!is_refused(requested(3), &facts), "the originals were not observed");
+    for (present, key_user, expected) in
+        [(true, "etcd", false), (true, "", true), (false, "etcd", true)]
+    {
         for pair in original_certificates(&ClusterState::new(&kept, &facts), &key("2")) {
             let original = CertificateFact {
                 present,
@@ -148,11 +124,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
             let certificates = &mut host_mut(&mut facts, "2").certificates;
             certificates.insert(pair.certificate, original);
         }
-        assert_eq!(
-            is_refused(requested(3), &facts),
-            expected,
-            "{present} {key_user}"
-        );
+        assert_eq!(is_refused(requested(3), &facts), expected, "{present} {key_user}");
         assert!(!is_refused(desired(3), &facts), "take_over is removed");
     }
 }

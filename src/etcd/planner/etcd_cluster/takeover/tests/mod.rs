@@ -34,11 +34,7 @@ use crate::{
 fn requested(members: usize) -> Desired {
     desired(members).with(|next| {
         next.trust = Trust::Kept;
-        next.adoption = Adoption {
-            converges: true,
-            keeps_gateway: true,
-            ..Adoption::default()
-        };
+        next.adoption = Adoption { converges: true, keeps_gateway: true, ..Adoption::default() };
     })
 }
 
@@ -61,8 +57,9 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
             .map(str::to_owned)
             .to_vec(),
         configuration: format!(
-            "name: '{name}'\ndata-dir: /var/lib/etcd/{name}/\nheartbeat-interval: 250\nquota-backend-bytes: 8589934592\n\
-             advertise-client-urls: {client}\ninitial-advertise-peer-urls: {peer}\n{}{}",
+            "name: '{name}'\ndata-dir: /var/lib/etcd/{name}/\nheartbeat-interval: \
+             250\nquota-backend-bytes: 8589934592\nadvertise-client-urls: \
+             {client}\ninitial-advertise-peer-urls: {peer}\n{}{}",
             tls("client", "server"),
             tls("peer", "peer")
         ),
@@ -83,10 +80,8 @@ fn record_manifest(desired: &Desired, observed: &mut Observed, place: &str, note
     let mut notes = Notes::default();
     notes.take(observed);
     let manifest = notes.manifest(desired, &key(place), note);
-    host_mut(observed, place).owner = Some(OwnerFact {
-        id: desired.id.clone(),
-        manifest: manifest.to_json(),
-    });
+    host_mut(observed, place).owner =
+        Some(OwnerFact { id: desired.id.clone(), manifest: manifest.to_json() });
 }
 
 /// Simulates a host with copied certificates and installed binaries.
@@ -241,10 +236,7 @@ fn taken_over_majority_does_not_rejoin_a_member_that_forced_a_new_cluster() {
     relist(&mut observed, |members| members.truncate(1));
     let plan = crate::etcd_cluster::plan(&desired, &observed);
     assert_eq!(plan.steps, []);
-    assert!(
-        matches!(plan.blocked[..], [Blocker::SplitBrain(_)]),
-        "{plan:?}"
-    );
+    assert!(matches!(plan.blocked[..], [Blocker::SplitBrain(_)]), "{plan:?}");
 }
 
 #[test]
@@ -310,9 +302,7 @@ fn comments_and_a_missing_client_cert_auth_change_nothing() {
     let mut observed = previous_tool(&desired);
     let before = diagnostics(&desired, &observed);
     let text = &mut host_mut(&mut observed, "1").processes[0].configuration;
-    *text = text
-        .replace("  client-cert-auth: true\n", "")
-        .replace('\n', " # a comment\n");
+    *text = text.replace("  client-cert-auth: true\n", "").replace('\n', " # a comment\n");
     assert_eq!(diagnostics(&desired, &observed), before);
 }
 
@@ -330,33 +320,23 @@ fn reads_kubespray_environment_variables() {
         ("ETCD_CLIENT_CERT_AUTH", "true"),
         ("ETCD_PEER_TRUSTED_CA_FILE", "/etc/ssl/etcd/ssl/ca.pem"),
         ("ETCD_PEER_CERT_FILE", "/etc/ssl/etcd/ssl/member-node1.pem"),
-        (
-            "ETCD_PEER_KEY_FILE",
-            "/etc/ssl/etcd/ssl/member-node1-key.pem",
-        ),
+        ("ETCD_PEER_KEY_FILE", "/etc/ssl/etcd/ssl/member-node1-key.pem"),
         ("ETCD_PEER_CLIENT_CERT_AUTH", "True"),
     ];
     let process = Process {
         unit: "etcd.service".to_owned(),
         arguments: vec!["/usr/local/bin/etcd".to_owned()],
-        environment: variables
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into(),
+        environment: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         ..Process::default()
     };
     assert_eq!(options_of(&process).len(), variables.len());
     host_mut(&mut observed, "1").processes = vec![process];
     let origin = Origin::find(&desired, &key("1"), host_mut(&mut observed, "1")).expect("a member");
-    assert_eq!(
-        (&*origin.unit, &*origin.data),
-        ("etcd.service", "/var/lib/etcd")
-    );
+    assert_eq!((&*origin.unit, &*origin.data), ("etcd.service", "/var/lib/etcd"));
     assert_eq!(origin.roots, ["/etc/ssl/etcd/ssl/ca.pem"]);
     let copies = kept_copies(&desired, &key("1"), &origin);
-    let copies: Vec<String> = copies
-        .into_iter()
-        .map(|(from, to, mode)| format!("{from} {to} {mode:o}"))
-        .collect();
+    let copies: Vec<String> =
+        copies.into_iter().map(|(from, to, mode)| format!("{from} {to} {mode:o}")).collect();
     expect![[r#"
         /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.crt 644
         /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.key 400
@@ -377,20 +357,11 @@ fn nothing_else_changes_while_certificates_are_kept() {
     };
     let kept = requested(3);
     assert_eq!(message(&kept, &kept), "");
-    assert_eq!(
-        message(&desired(3), &kept),
-        "This provider already manages the cluster"
-    );
-    assert_eq!(
-        message(&kept, &requested(4)),
-        "A member cannot be added while take_over is set"
-    );
+    assert_eq!(message(&desired(3), &kept), "This provider already manages the cluster");
+    assert_eq!(message(&kept, &requested(4)), "A member cannot be added while take_over is set");
     assert_eq!(message(&kept, &requested(2)), "");
     let mut own = desired(3);
-    assert_eq!(
-        message(&kept, &own),
-        "Members of k8s will switch to certificates from main"
-    );
+    assert_eq!(message(&kept, &own), "Members of k8s will switch to certificates from main");
     own.version.patch -= 1;
     assert!(message(&kept, &own).starts_with("version cannot change together with take_over"));
 }
@@ -442,10 +413,7 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
         diagnostics.collect::<Vec<_>>().join("; ")
     };
     assert_eq!(diagnostics(31), "");
-    assert_eq!(
-        diagnostics(12),
-        "Cluster k8s: certificates of the previous tool expire in 12 days"
-    );
+    assert_eq!(diagnostics(12), "Cluster k8s: certificates of the previous tool expire in 12 days");
 }
 
 #[test]
@@ -460,11 +428,7 @@ fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
             && message.contains("allowed-cn from member"),
         "{message}"
     );
-    host_mut(&mut observed, "1")
-        .ports
-        .entry(9100)
-        .or_default()
-        .listening = true;
+    host_mut(&mut observed, "1").ports.entry(9100).or_default().listening = true;
     assert!(diagnostics(&desired, &observed).contains("port 9100 is already in use"));
 }
 
@@ -485,11 +449,7 @@ fn two_members_and_files_under_our_names_are_refused_at_plan() {
     );
     let mut observed = previous_tool(&requested(3));
     let path = "/etc/etcd/ssl/etcd-k8s-1-peer.crt".to_owned();
-    host_mut(&mut observed, "1")
-        .certificates
-        .entry(path)
-        .or_default()
-        .present = true;
+    host_mut(&mut observed, "1").certificates.entry(path).or_default().present = true;
     assert!(
         diagnostics(&requested(3), &observed)
             .contains("etcd-k8s-1-peer.crt belongs to another tool")
@@ -502,8 +462,5 @@ fn a_version_that_no_new_cluster_gets_is_a_warning() {
     old.version.patch = 9;
     let view = crate::lifecycle::on_hosts::View::of(old, Observed::default());
     let problems = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
-    assert!(
-        !problems.has_errors() && !problems.0.is_empty(),
-        "{problems:?}"
-    );
+    assert!(!problems.has_errors() && !problems.0.is_empty(), "{problems:?}");
 }

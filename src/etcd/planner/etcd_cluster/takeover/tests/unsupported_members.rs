@@ -30,10 +30,10 @@ fn replaced(from: &'static str, to: &'static str, expected: &Expect) {
 /// Asserts a refusal that recommends a migration by joining.
 fn needs_joining(change: impl Fn(&mut Process, &mut HostFacts), why: &str) {
     let expected = format!(
-        "The etcd member on 10.0.1.11 cannot be taken over\n\
-         For node \"1\", {why}. Nothing was changed.\n\
-         Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without \
-         take_over. See the guide \"Migrate a cluster by joining it\".\n"
+        "The etcd member on 10.0.1.11 cannot be taken over\nFor node \"1\", {why}. Nothing was \
+         changed.\nHint: Replace its members without downtime instead: declare an etcd_cluster \
+         with join_endpoints and without take_over. See the guide \"Migrate a cluster by joining \
+         it\".\n"
     );
     assert_eq!(refusal(change), expected);
 }
@@ -84,10 +84,7 @@ fn refuses_unsupported_members_with_a_hint() {
         "#]],
     );
     refused(
-        replacing(
-            "advertise-client-urls: https",
-            "advertise-client-urls: http",
-        ),
+        replacing("advertise-client-urls: https", "advertise-client-urls: http"),
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member serves its clients without TLS. Nothing was changed.
@@ -99,7 +96,8 @@ fn refuses_unsupported_members_with_a_hint() {
             "peer-transport-security:",
             "peer-transport-security:\n  client-cert-file: /etc/other.crt",
         ),
-        "the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate",
+        "the member connects to its peers with a separate certificate (peer-client-cert-file), \
+         but a converged member has one peer certificate",
     );
     // A package as it is installed.
     needs_joining(
@@ -164,15 +162,8 @@ fn refuses_data_on_another_file_system() {
     for (device, is_refused) in [(1, false), (2, true), (0, false)] {
         let space = &mut host_mut(&mut observed, "1").space;
         space.entry("/data/etcd".to_owned()).or_default().device = device;
-        space
-            .entry("/var/lib/etcd/etcd-k8s-1".to_owned())
-            .or_default()
-            .device = 1;
+        space.entry("/var/lib/etcd/etcd-k8s-1".to_owned()).or_default().device = 1;
         let text = diagnostics(&desired, &observed);
-        assert_eq!(
-            text.contains("different file systems"),
-            is_refused,
-            "{text}"
-        );
+        assert_eq!(text.contains("different file systems"), is_refused, "{text}");
     }
 }

@@ -4,38 +4,17 @@ use super::*;
 
 #[test]
 fn files_name_the_old_members_and_never_allow_a_bootstrap() {
-    let plaintext = read(&Config {
-        plaintext_client_port: 2479.into(),
-        ..config("http")
-    });
+    let plaintext = read(&Config { plaintext_client_port: 2479.into(), ..config("http") });
     let (tls, node) = (joining(), key("1"));
     let rendered = [
-        files_to_join(
-            &ClusterState::new(&tls, &joined()),
-            &node,
-            &tls.nodes[&node],
-        ),
-        files(
-            &plaintext,
-            &node,
-            &plaintext.nodes[&node],
-            InitialState::New,
-        ),
+        files_to_join(&ClusterState::new(&tls, &joined()), &node, &tls.nodes[&node]),
+        files(&plaintext, &node, &plaintext.nodes[&node], InitialState::New),
     ];
-    let words = [
-        "initial-cluster:",
-        "-state",
-        "-urls",
-        "allowed-hostname",
-        "gateway",
-        "Assert",
-    ];
-    let lines = rendered
-        .iter()
-        .flat_map(|files| files[..2].iter().flat_map(|file| file.content.lines()));
-    let lines: Vec<&str> = lines
-        .filter(|line| words.iter().any(|word| line.contains(word)))
-        .collect();
+    let words = ["initial-cluster:", "-state", "-urls", "allowed-hostname", "gateway", "Assert"];
+    let lines =
+        rendered.iter().flat_map(|files| files[..2].iter().flat_map(|file| file.content.lines()));
+    let lines: Vec<&str> =
+        lines.filter(|line| words.iter().any(|word| line.contains(word))).collect();
     expect![[r#"
         initial-cluster: "etcd-k8s-1=https://10.0.1.11:2380,etcd-k8s-2=https://10.0.1.12:2380,etcd-k8s-3=https://10.0.1.13:2380,old-a1=https://10.0.2.1:2380,old-a2=https://10.0.2.2:2380,old-a3=https://10.0.2.3:2380"
         initial-cluster-state: existing
@@ -70,10 +49,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
         (joining(), other(|next| next.peer_port = 1)),
         (joining(), other(|next| next.version.minor = 6)),
         (joining(), other(|next| drop(next.nodes.pop_last()))),
-        (
-            joining(),
-            other(|next| next.migration.plaintext_client_port = Some(1)),
-        ),
+        (joining(), other(|next| next.migration.plaintext_client_port = Some(1))),
         (joining(), finished.clone()),
         (finished.clone(), plain),
     ];
@@ -83,8 +59,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
     }
     let mut observed = Observed::default();
     let mut host = bare(&finished, &key("1"));
-    host.files
-        .insert(format!("{}/member", names::HOME), FileFact::default());
+    host.files.insert(format!("{}/member", names::HOME), FileFact::default());
     observed.hosts.insert(key("1"), Fact::Known(host));
     check_creation(&ClusterState::new(&finished, &observed), &mut found);
     expect![[r#"
@@ -104,16 +79,9 @@ fn the_stages_cannot_be_skipped_or_reversed() {
 fn endpoints_must_be_distinct_urls_with_one_scheme() {
     let is_valid = |urls: &[&str]| {
         let endpoints = urls.iter().map(|url| (*url).to_owned());
-        problems(&Config {
-            join_endpoints: endpoints.collect(),
-            ..fixture::config(3)
-        })
-        .is_empty()
+        problems(&Config { join_endpoints: endpoints.collect(), ..fixture::config(3) }).is_empty()
     };
-    assert!(is_valid(&[
-        "https://a.example:2379",
-        "https://[fd00::1]:2379"
-    ]));
+    assert!(is_valid(&["https://a.example:2379", "https://[fd00::1]:2379"]));
     for urls in [
         &[][..],
         &["10.0.2.1:2379"],

@@ -35,12 +35,7 @@ fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
 #[test]
 fn an_unsuitable_cluster_is_not_joined() {
     let edits: [fn(&mut EtcdFact); 8] = [
-        |etcd| {
-            *etcd = EtcdFact {
-                error: "unknown issuer".to_owned(),
-                ..EtcdFact::default()
-            }
-        },
+        |etcd| *etcd = EtcdFact { error: "unknown issuer".to_owned(), ..EtcdFact::default() },
         |etcd| etcd.version = "3.3.27".to_owned(),
         |etcd| etcd.version = "3.6.16".to_owned(),
         |etcd| etcd.denied = "permission denied".to_owned(),
@@ -115,10 +110,7 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
     let warns = |check: fn(&ClusterState<'_>, &mut Problems), observed: &Observed| {
         let mut problems = Problems::default();
         check(&ClusterState::new(&joining(), observed), &mut problems);
-        problems
-            .0
-            .iter()
-            .any(|problem| problem.detail().contains("`etcdctl auth status`"))
+        problems.0.iter().any(|problem| problem.detail().contains("`etcdctl auth status`"))
     };
     assert!(warns(check_creation, &Observed::default()));
     let mut observed = joined();
@@ -135,21 +127,13 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
 fn a_tls_fault_names_its_side_and_a_route() {
     for (fault, of_clients, of_peers) in [
         (None, "Check the URL", "cannot query the first peer URL"),
-        (
-            Some(TlsFault::ClientRejected),
-            "root to trusted-ca-file",
-            "Remove peer-cert-allowed-cn",
-        ),
+        (Some(TlsFault::ClientRejected), "root to trusted-ca-file", "Remove peer-cert-allowed-cn"),
         (
             Some(TlsFault::UnknownIssuer),
             "did not sign the member's server",
             "did not sign the peer",
         ),
-        (
-            Some(TlsFault::InvalidServer),
-            "Reissue it",
-            "record on node 1",
-        ),
+        (Some(TlsFault::InvalidServer), "Reissue it", "record on node 1"),
     ] {
         let mut observed = prepared(false);
         edit_old(&mut observed, OLD[1], |etcd| {
@@ -173,10 +157,7 @@ fn quorum_is_lost_only_if_neither_side_serves() {
     }
     assert!(joining().has_lost_quorum(&observed));
     let status = joining().status(&observed);
-    assert!(
-        status.contains("the old member at https://10.0.2.1:2379"),
-        "{status}"
-    );
+    assert!(status.contains("the old member at https://10.0.2.1:2379"), "{status}");
 }
 
 #[test]
@@ -184,10 +165,7 @@ fn data_is_not_moved_aside_to_join_a_cluster_that_lists_no_node() {
     let (desired, mut observed) = (joining(), joined());
     unlist(&mut observed, |id| !OLD.contains(&id));
     let text = planned(&desired, &observed);
-    assert!(
-        text.lines().all(|line| line.starts_with("blocked: ")),
-        "{text}"
-    );
+    assert!(text.lines().all(|line| line.starts_with("blocked: ")), "{text}");
     assert!(text.contains("lists none of the nodes"), "{text}");
 }
 

@@ -51,10 +51,7 @@ fn joining() -> Desired {
 }
 
 fn cutover() -> Desired {
-    let confirmed = Config {
-        clients_moved: true.into(),
-        ..config("https")
-    };
+    let confirmed = Config { clients_moved: true.into(), ..config("https") };
     read(&confirmed).succeeding(&joining())
 }
 
@@ -77,10 +74,7 @@ fn joined() -> Observed {
     for node in ["1", "2", "3"] {
         let host = host_mut(&mut observed, node);
         let own = host.etcd.clone().expect("a member");
-        let response = |member_id| EtcdFact {
-            member_id,
-            ..own.clone()
-        };
+        let response = |member_id| EtcdFact { member_id, ..own.clone() };
         host.old_members = OLD.map(|id| (url("https", id, 2379), response(id))).into();
     }
     observed
@@ -106,21 +100,14 @@ fn unlist(observed: &mut Observed, leaves: impl Fn(u64) -> bool) {
 fn edit_old(observed: &mut Observed, id: u64, edit: impl Fn(&mut EtcdFact)) {
     for fact in observed.hosts.values_mut() {
         if let Fact::Known(host) = fact {
-            edit(
-                host.old_members
-                    .get_mut(&url("https", id, 2379))
-                    .expect("a response"),
-            );
+            edit(host.old_members.get_mut(&url("https", id, 2379)).expect("a response"));
         }
     }
 }
 
 fn stop_old(observed: &mut Observed, id: u64) {
     edit_old(observed, id, |etcd| {
-        *etcd = EtcdFact {
-            error: "connection refused".to_owned(),
-            ..EtcdFact::default()
-        };
+        *etcd = EtcdFact { error: "connection refused".to_owned(), ..EtcdFact::default() };
     });
 }
 

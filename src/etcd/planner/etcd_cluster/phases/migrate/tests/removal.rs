@@ -45,10 +45,7 @@ fn the_confirmation_is_refused_until_all_nodes_have_joined() {
     check_confirmation(&ClusterState::new(&cutover(), &joined()), &mut found);
     let other = cutover().with(|next| next.migration.endpoints.truncate(2));
     check_change(&joining(), &other, &mut found);
-    assert_eq!(
-        errors(&found),
-        ["join_endpoints cannot change together with clients_moved"]
-    );
+    assert_eq!(errors(&found), ["join_endpoints cannot change together with clients_moved"]);
 }
 
 #[test]
@@ -66,10 +63,7 @@ fn an_interrupted_destroy_finishes_without_the_last_host() {
 #[test]
 fn a_member_that_appears_after_the_migration_is_left_alone() {
     let finished = cutover().with(|next| next.change.is_cutover = false);
-    assert_eq!(
-        planned(&finished.clone().succeeding(&finished), &joined()),
-        ""
-    );
+    assert_eq!(planned(&finished.clone().succeeding(&finished), &joined()), "");
 }
 
 #[test]
@@ -110,19 +104,14 @@ fn the_linter_rejects_unsafe_removals_and_a_bootstrap() {
         members: 5,
         tolerance: 2,
     };
-    let withdraw = || Step::RemoveMember {
-        node: key("1"),
-        member_id: id(&key("1")),
-        why: Removal::Withdrawn,
-    };
+    let withdraw =
+        || Step::RemoveMember { node: key("1"), member_id: id(&key("1")), why: Removal::Withdrawn };
     let (mut few_new, mut few_old) = (joined(), joined());
     silence(&mut few_new, "2");
     silence(&mut few_new, "3");
     stop_old(&mut few_old, OLD[0]);
     stop_old(&mut few_old, OLD[1]);
-    let start = Step::StartMembers {
-        nodes: vec![key("1")],
-    };
+    let start = Step::StartMembers { nodes: vec![key("1")] };
     let cases = [
         (joining(), joined(), remove(OLD[0])),
         (cutover(), joined(), remove(id(&key("2")))),
@@ -132,10 +121,7 @@ fn the_linter_rejects_unsafe_removals_and_a_bootstrap() {
         (joining(), prepared(false), start),
     ];
     let text = cases.map(|(desired, observed, step)| {
-        let plan = Plan {
-            steps: vec![step],
-            blocked: Vec::new(),
-        };
+        let plan = Plan { steps: vec![step], blocked: Vec::new() };
         let violations = lint(&desired, &observed, &plan);
         let why = violations[0].0.rsplit(": ").next().expect("a reason");
         format!("{why}\n")

@@ -63,8 +63,7 @@ fn certificate_and_file_repairs_disrupt_no_member() {
         host.certificates.clear();
         host.users.clear();
         host.files.remove("/opt/etcd/3.5.35/etcdutl");
-        host.files
-            .remove("/etc/systemd/system/step-renew-k8s-peer.timer");
+        host.files.remove("/etc/systemd/system/step-renew-k8s-peer.timer");
     };
     check(
         quiet,
@@ -111,7 +110,8 @@ fn certificate_and_file_repairs_disrupt_no_member() {
 
 #[test]
 fn only_the_member_that_got_a_bad_option_is_repaired() {
-    // The first member of a rolling restart got an option that makes etcd exit. The option has since been reverted.
+    // The first member of a rolling restart got an option that makes etcd exit. The option has
+    // since been reverted.
     let bad = |observed: &mut Observed| {
         rewrite(observed, "2", CONFIGURATION, |text| {
             text.replace("snapshot-count: 10000", "snapshot-count: 1")

@@ -133,15 +133,15 @@ fn the_preview_does_not_depend_on_the_leader() {
         let sentences = plan.sentences();
         for step in super::plan(&desired, &facts).steps {
             let is_announced = plan.steps.contains(&step);
-            assert!(
-                is_announced || matches!(step, Step::MoveLeader { .. }),
-                "{step}"
-            );
+            assert!(is_announced || matches!(step, Step::MoveLeader { .. }), "{step}");
         }
         sentences.join("\n")
     };
     assert_eq!(announced("1"), announced("3"));
-    expect!["reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"]
+    expect![
+        "reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further \
+         failures tolerated meanwhile"
+    ]
     .assert_eq(&announced("2"));
 }
 
@@ -330,12 +330,7 @@ fn a_wave_ends_before_a_step_that_needs_new_facts() {
     plan.steps.remove(0);
     assert_eq!(
         plan.wave(),
-        [Step::RestartMember {
-            node: key("2"),
-            tolerance: Some(0),
-            user: None,
-            version: None,
-        }]
+        [Step::RestartMember { node: key("2"), tolerance: Some(0), user: None, version: None }]
     );
     assert_eq!(Plan::default().wave(), []);
 }

@@ -62,9 +62,7 @@ fn a_creation_waits_for_every_host() {
     let mut observed = Observed::default();
     for node in ["1", "2"] {
         let key = key(node);
-        observed
-            .hosts
-            .insert(key.clone(), Fact::Known(bare(&desired, &key)));
+        observed.hosts.insert(key.clone(), Fact::Known(bare(&desired, &key)));
     }
     lose(&mut observed, "2");
     expect![[r#"
@@ -142,10 +140,7 @@ fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
 }
 
 fn from_backup(from: &str) -> Desired {
-    let restore = Restore {
-        from: from.to_owned(),
-        ..Restore::default()
-    };
+    let restore = Restore { from: from.to_owned(), ..Restore::default() };
     desired(3).with(|next| next.restore = Some(restore))
 }
 
@@ -158,9 +153,8 @@ fn a_unit_that_awaits_a_backup_requires_data_before_it_is_enabled() {
     let guarded = items.iter().position(|item| {
         matches!(item, Item::File(file) if file.path == unit && file.content.contains(assertions))
     });
-    let enabled = items
-        .iter()
-        .position(|item| matches!(item, Item::Link { target, .. } if target == unit));
+    let enabled =
+        items.iter().position(|item| matches!(item, Item::Link { target, .. } if target == unit));
     assert!(guarded.expect("the unit") < enabled.expect("its link"));
 }
 

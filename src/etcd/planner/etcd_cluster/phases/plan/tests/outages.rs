@@ -83,12 +83,7 @@ fn does_not_wait_for_an_impossible_quorum() {
 #[test]
 fn an_unreachable_host_causes_no_steps() {
     for members in [3, 5] {
-        check_of(
-            members,
-            |_| {},
-            |observed| lose(observed, "1"),
-            &expect![[""]],
-        );
+        check_of(members, |_| {}, |observed| lose(observed, "1"), &expect![[""]]);
     }
     check_of(
         1,

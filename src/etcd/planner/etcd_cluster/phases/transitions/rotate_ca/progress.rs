@@ -18,8 +18,8 @@ use crate::{
     pki::trusted_roots,
 };
 
-/// The configuration of each remaining stage, based on the roots that members are configured to trust. The last one is
-/// the desired configuration.
+/// The configuration of each remaining stage, based on the roots that members are configured to
+/// trust. The last one is the desired configuration.
 ///
 /// Unreachable or rejected members are skipped. A later plan repairs each one when it responds.
 pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
@@ -31,10 +31,8 @@ pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
     let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(state).cloned().collect();
     let is_together = needs_full_restart(state);
     let configured = configured.with(|next| {
-        next.change.exceptions = Some(QuorumExceptions {
-            without: unresponsive.clone(),
-            is_together,
-        });
+        next.change.exceptions =
+            Some(QuorumExceptions { without: unresponsive.clone(), is_together });
     });
     if is_together || trusts_only_next(state) {
         return vec![configured];
@@ -44,9 +42,11 @@ pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
     without.extend(stranded_nodes(state).cloned());
     let trusts_both = |key: &NodeKey| runs_with_both_roots(state, key);
     let mut others = state.nodes().filter(|key| !without.contains(*key));
-    // The first stage cannot restart a stranded member, and a single one has no peer that could reject it.
+    // The first stage cannot restart a stranded member, and a single one has no peer that could
+    // reject it.
     let is_stranded_alone = desired.nodes.len() == 1 && stranded_nodes(state).next().is_some();
-    // The first stage needs a quorum that is not stranded. The second one needs a quorum that trusts both CAs.
+    // The first stage needs a quorum that is not stranded. The second one needs a quorum that
+    // trusts both CAs.
     let quorum = Quorum::of(desired.nodes.len());
     let only_second_has_quorum = !quorum.is_met_by(desired.nodes.len() - without.len())
         && quorum.is_met_by(state.nodes().filter(|key| trusts_both(key)).count());
@@ -58,20 +58,14 @@ pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
     }
     let prepared = issued.with(|next| {
         next.issuer = overlap.former;
-        next.change.exceptions = Some(QuorumExceptions {
-            without,
-            is_together: false,
-        });
+        next.change.exceptions = Some(QuorumExceptions { without, is_together: false });
     });
     vec![prepared, issued, configured]
 }
 
 /// Both CAs, if the issuer changes.
 pub(super) fn overlap(desired: &Desired) -> Option<Overlap> {
-    Some(Overlap {
-        former: desired.change.former_issuer.clone()?,
-        next: desired.issuer.clone(),
-    })
+    Some(Overlap { former: desired.change.former_issuer.clone()?, next: desired.issuer.clone() })
 }
 
 /// Nodes whose hosts are unreachable.
@@ -91,7 +85,8 @@ pub(super) fn trusts_only_next(state: &ClusterState<'_>) -> bool {
     state.nodes().any(|key| trusted(state, key).contains(&next))
 }
 
-/// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads it only when it starts.
+/// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads
+/// it only when it starts.
 fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let text = trusted(state, key);
     overlap(state.desired).is_some_and(|overlap| text.contains(&overlap.path()))
@@ -100,27 +95,25 @@ fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// Whether a certificate of a member is missing, damaged or expired.
 fn lacks_certificate(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    !Role::ALL
-        .into_iter()
-        .all(|role| has_certificate(state, key, role, Fitness::Intact))
+    !Role::ALL.into_iter().all(|role| has_certificate(state, key, role, Fitness::Intact))
 }
 
-/// Reachable nodes that the first stage cannot restart, because it issues no certificates. The second stage repairs them.
+/// Reachable nodes that the first stage cannot restart, because it issues no certificates. The
+/// second stage repairs them.
 fn stranded_nodes<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a NodeKey> {
     state.nodes().filter(move |key| {
         state.host(key).is_some_and(|host| {
             // An apply was interrupted while it repaired this member.
             let is_half_repaired = !runs_with_both_roots(state, key)
-                && Role::ALL
-                    .into_iter()
-                    .any(|role| is_from_next(state.desired, key, host, role));
+                && Role::ALL.into_iter().any(|role| is_from_next(state.desired, key, host, role));
             is_half_repaired || lacks_certificate(state, key)
         })
     })
 }
 
-/// Whether the members could not form a quorum after a restart, with their current certificates and trusted roots. They may
-/// still be serving over connections from before their certificates were damaged.
+/// Whether the members could not form a quorum after a restart, with their current certificates and
+/// trusted roots. They may still be serving over connections from before their certificates were
+/// damaged.
 fn needs_full_restart(state: &ClusterState<'_>) -> bool {
     let desired = state.desired;
     let next = desired.issuer.root_path();
@@ -150,15 +143,16 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
         }
     }
     let quorum = Quorum::of(desired.nodes.len());
-    // A single member has no peer to reject it, and an outage helps only if a quorum is reachable to end it.
+    // A single member has no peer to reject it, and an outage helps only if a quorum is reachable
+    // to end it.
     let is_only_way = quorum.voters() > 1 && quorum.is_met_by(facts);
     facts > 0
         && !quorum.is_met_by(of_former.max(of_next))
         && (is_only_way || state.is_unavailable())
 }
 
-/// Whether the members that have their data are a quorum only with one that is stranded and down. A member without data
-/// then cannot rejoin, however intact its certificates are.
+/// Whether the members that have their data are a quorum only with one that is stranded and down. A
+/// member without data then cannot rejoin, however intact its certificates are.
 ///
 /// This relies on units and not on health, which depends on the CA whose client observes it.
 fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
@@ -176,15 +170,16 @@ fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) 
     let stem = desired.certificate_stem(key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     let chain_error = certificate.map_or("", |fact| &fact.chain_error);
-    // The chain was verified against the root named in the query, which at plan time is the old CA's.
+    // The chain was verified against the root named in the query, which at plan time is the old
+    // CA's.
     match host.certificates.get(&desired.issuer.root_path()) {
         Some(root) => root.present && chain_error.is_empty(),
         None => !chain_error.is_empty(),
     }
 }
 
-/// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are from another one. An
-/// issuer change that was interrupted and then reverted leaves such an entry.
+/// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are
+/// from another one. An issuer change that was interrupted and then reverted leaves such an entry.
 pub fn has_left(state: &ClusterState<'_>) -> bool {
     let registered = state.desired;
     let issuer = &registered.issuer;

@@ -79,10 +79,7 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     let with = |name: &str, value: &str| {
         summaries(&|config| config.options.extra_options = [(name, value)].into_iter().collect())
     };
-    assert_eq!(
-        with("auth-token-ttl", "60") + &with("log-level", "warn"),
-        ""
-    );
+    assert_eq!(with("auth-token-ttl", "60") + &with("log-level", "warn"), "");
     let found = [
         summaries(&|config| config.admin_user = model::Attr::Null),
         summaries(&|config| config.take_over = true.into()),
@@ -129,7 +126,8 @@ fn a_new_cluster_needs_a_backup_with_authentication() {
 
 #[test]
 fn the_hosts_decide_whether_a_port_would_be_opened() {
-    // An apply without the mode restored a backup without authentication, and failed before it stored the state.
+    // An apply without the mode restored a backup without authentication, and failed before it
+    // stored the state.
     let restored = disabled(running(&off()));
     assert!(errors(Some(&on()), &on(), &restored).contains("authentication is disabled"));
 }

@@ -94,8 +94,5 @@ fn refuses_swapping_advertised_names() {
 fn refuses_another_ca() {
     let name = crate::name::Name::parse("other").expect("a name");
     let other = check(|desired| desired.issuer.name = name.clone());
-    assert_eq!(
-        other,
-        ["warning issuer: Cluster k8s will rotate its CA from main to other"]
-    );
+    assert_eq!(other, ["warning issuer: Cluster k8s will rotate its CA from main to other"]);
 }

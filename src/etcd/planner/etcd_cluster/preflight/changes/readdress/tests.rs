@@ -133,9 +133,7 @@ fn certificates_drop_old_names_after_the_restart() {
     let certificates = &host_mut(&mut facts, "1").certificates;
     let names = &certificates["/etc/etcd/ssl/etcd-k8s-1-peer.crt"].dns_names;
     assert!(names.contains(&"db1.example".to_owned()), "{names:?}");
-    let first = crate::etcd_cluster::plan(&configured, &facts)
-        .steps
-        .remove(0);
+    let first = crate::etcd_cluster::plan(&configured, &facts).steps.remove(0);
     assert_eq!(first.to_string(), "issue the peer certificate of node 1");
 }
 
@@ -228,7 +226,8 @@ fn joining_member_uses_the_current_peer_urls() {
     assert_eq!(
         line,
         Some(
-            "initial-cluster: \"etcd-k8s-1=https://10.0.1.11:2480,etcd-k8s-2=https://10.0.1.12:2380,\
+            "initial-cluster: \
+             \"etcd-k8s-1=https://10.0.1.11:2480,etcd-k8s-2=https://10.0.1.12:2380,\
              etcd-k8s-3=https://10.0.1.13:2480\""
         )
     );
@@ -243,17 +242,11 @@ fn refuses_ports_in_use_and_missing_addresses() {
         let mut view = preflight::View::of(configured, observed);
         view.before = Some(before);
         let problems = preflight::check(Stage::Change, &view).0.into_iter();
-        problems
-            .filter(model::Problem::is_error)
-            .map(|problem| problem.summary)
-            .collect::<Vec<_>>()
+        problems.filter(model::Problem::is_error).map(|problem| problem.summary).collect::<Vec<_>>()
     };
     assert_eq!(diagnostics(&other_ports, &|_| {}), [""; 0]);
     let taken = |observed: &mut Observed| {
-        let fact = PortFact {
-            claimed_by: "etcd_cluster/events".to_owned(),
-            ..PortFact::default()
-        };
+        let fact = PortFact { claimed_by: "etcd_cluster/events".to_owned(), ..PortFact::default() };
         host_mut(observed, "2").ports.insert(2479, fact);
     };
     assert_eq!(
@@ -264,18 +257,12 @@ fn refuses_ports_in_use_and_missing_addresses() {
         let node = configured.nodes.get_mut(&key("3")).expect("a node");
         node.address = [10, 0, 9, 9].into();
     };
-    assert_eq!(
-        diagnostics(&moved, &|_| {}),
-        ["Host 10.0.1.13 has no address 10.0.9.9"]
-    );
+    assert_eq!(diagnostics(&moved, &|_| {}), ["Host 10.0.1.13 has no address 10.0.9.9"]);
     let directory_drift = |observed: &mut Observed| {
         let cut_off = &mut host_mut(observed, "1").cut_off;
         cut_off.insert("10.0.1.12:2480".to_owned(), "no answer".to_owned());
     };
-    assert_eq!(
-        diagnostics(&other_ports, &directory_drift),
-        ["Members would not reach each other"]
-    );
+    assert_eq!(diagnostics(&other_ports, &directory_drift), ["Members would not reach each other"]);
 }
 
 #[test]
@@ -303,11 +290,7 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
 fn note(desired: &Desired, observed: &mut Observed, node: &str) {
     let step = update(&ClusterState::new(desired, observed), &key(node)).expect("a step");
     let (_, manifest) = notes_before(&step, desired, observed, |_| false).swap_remove(0);
-    host_mut(observed, "1")
-        .owner
-        .as_mut()
-        .expect("an owner")
-        .manifest = manifest.to_json();
+    host_mut(observed, "1").owner.as_mut().expect("an owner").manifest = manifest.to_json();
 }
 
 #[test]
@@ -341,14 +324,9 @@ fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
     note(&before, &mut observed, "2");
     enter(&before, &mut observed, "2");
     let mut configured = before.clone();
-    configured
-        .nodes
-        .insert(key("2"), desired(4).nodes[&key("4")].clone());
+    configured.nodes.insert(key("2"), desired(4).nodes[&key("4")].clone());
     *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
-    assert_eq!(
-        role_of(&configured.succeeding(&before), &observed, "2"),
-        "absent"
-    );
+    assert_eq!(role_of(&configured.succeeding(&before), &observed, "2"), "absent");
 }
 
 #[test]

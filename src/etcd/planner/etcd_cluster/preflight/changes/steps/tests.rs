@@ -38,11 +38,7 @@ fn reported(view: &View) -> Vec<String> {
     let problems = Desired::check(Stage::PlanChange, view).0.into_iter();
     problems
         .map(|problem| {
-            let kind = if problem.is_error() {
-                "error"
-            } else {
-                "warning"
-            };
+            let kind = if problem.is_error() { "error" } else { "warning" };
             format!("{kind}: {}", problem.summary)
         })
         .collect()
@@ -58,7 +54,8 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let degraded = view(&desired(5), tuned(5), |observed| lose(observed, "5"));
     announces(
         &degraded,
-        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 0 further failures tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 0 further \
+         failures tolerated meanwhile",
     );
     assert_eq!(
         reported(&degraded),
@@ -67,7 +64,8 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let larger = view(&desired(7), tuned(7), |observed| lose(observed, "5"));
     announces(
         &larger,
-        "reconfigure and restart nodes 1, 2, 3, 4, 6, 7 one at a time (the leader last); 1 further failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4, 6, 7 one at a time (the leader last); 1 \
+         further failure tolerated meanwhile",
     );
     assert_eq!(reported(&larger), [""; 0]);
 }
@@ -77,7 +75,8 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
     let repaired = view(&desired(5), tuned(5), |observed| stop(observed, "5"));
     announces(
         &repaired,
-        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 1 further failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 1 further \
+         failure tolerated meanwhile",
     );
     assert_eq!(reported(&repaired), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), |_| {})), [""; 0]);
@@ -87,7 +86,8 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
 fn membership_changes_count_an_unreachable_member() {
     announces(
         &view(&desired(5), desired(4), |observed| lose(observed, "2")),
-        "remove node 5 (10.0.1.15) from the cluster, which then has 4 members and tolerates no failure",
+        "remove node 5 (10.0.1.15) from the cluster, which then has 4 members and tolerates no \
+         failure",
     );
     announces(
         &view(&desired(5), desired(7), |observed| lose(observed, "2")),
@@ -103,14 +103,8 @@ fn a_scale_up_is_announced_after_the_repairs_that_precede_it() {
         let found = steps.iter().position(|step| step.starts_with(start));
         found.unwrap_or_else(|| panic!("no step \"{start}\" in {steps:#?}"))
     };
-    assert!(
-        position("start node 2") < position("grow to 5"),
-        "{steps:#?}"
-    );
-    assert_eq!(
-        position("grow to 5") + 1,
-        position("add node 4 as a learner")
-    );
+    assert!(position("start node 2") < position("grow to 5"), "{steps:#?}");
+    assert_eq!(position("grow to 5") + 1, position("add node 4 as a learner"));
 }
 
 #[test]
@@ -144,9 +138,7 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
     let degraded = next(1, &|facts| lose(facts, "5"));
     assert_eq!(degraded.steps, []);
     assert!(
-        degraded.blocked[0]
-            .to_string()
-            .contains("now tolerates fewer failures"),
+        degraded.blocked[0].to_string().contains("now tolerates fewer failures"),
         "{degraded:?}"
     );
 }
@@ -200,19 +192,13 @@ fn deny(observed: &mut Observed) {
 fn a_missing_role_fails_only_plans_that_need_it() {
     let before = running(3, "3.6.16");
     let found = |configured: Desired| reported(&view(&before, configured, deny));
-    for configured in [
-        running(4, "3.6.16"),
-        running(2, "3.6.16"),
-        running(3, "3.6.15"),
-        running(3, "3.7.3"),
-    ] {
+    for configured in
+        [running(4, "3.6.16"), running(2, "3.6.16"), running(3, "3.6.15"), running(3, "3.7.3")]
+    {
         let warning = (configured.nodes.len() < 3).then(|| STAYS_VALID.to_owned());
         assert_eq!(
             found(configured),
-            warning
-                .into_iter()
-                .chain([format!("error: {NEEDS_ROLE}")])
-                .collect::<Vec<_>>()
+            warning.into_iter().chain([format!("error: {NEEDS_ROLE}")]).collect::<Vec<_>>()
         );
     }
     assert_eq!(found(before.clone()), [""; 0]);
@@ -244,10 +230,7 @@ fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
         silence(observed, "1");
         deny(observed);
     };
-    assert_eq!(
-        reported(&view(&desired(1), tuned(1), hide)),
-        [format!("error: {NEEDS_ROLE}")]
-    );
+    assert_eq!(reported(&view(&desired(1), tuned(1), hide)), [format!("error: {NEEDS_ROLE}")]);
     assert_eq!(reported(&view(&desired(1), desired(1), hide)), [""; 0]);
 }
 

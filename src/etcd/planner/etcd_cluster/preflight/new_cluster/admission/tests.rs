@@ -18,11 +18,7 @@ fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
     let mut problems = Problems::default();
     admit(&ClusterState::new(&desired(3), observed), id, &mut problems);
     let line = |problem: Problem| {
-        let kind = if problem.is_error() {
-            "error"
-        } else {
-            "warning"
-        };
+        let kind = if problem.is_error() { "error" } else { "warning" };
         format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
@@ -56,22 +52,13 @@ fn admits_empty_hosts_and_warns_about_unobserved_ones() {
 #[test]
 fn refuses_hosts_that_cannot_run_a_member() {
     let init = check(|host| host.init = "openrc".to_owned());
-    assert_eq!(
-        init,
-        ["error nodes.2.host: Host 10.0.1.12 does not run systemd"]
-    );
+    assert_eq!(init, ["error nodes.2.host: Host 10.0.1.12 does not run systemd"]);
     let old = check(|host| host.systemd_version = OLDEST_SYSTEMD - 1);
     assert_eq!(old, ["error nodes.2.host: systemd on 10.0.1.12 is too old"]);
     assert_eq!(check(|host| host.systemd_version = 0), [""; 0]);
     let machine = check(|host| host.architecture = "ppc64le".to_owned());
-    assert_eq!(
-        machine,
-        ["error nodes.2.host: Host 10.0.1.12 has an unsupported architecture"]
-    );
-    assert_eq!(
-        check(|host| host.architecture = "aarch64".to_owned()),
-        [""; 0]
-    );
+    assert_eq!(machine, ["error nodes.2.host: Host 10.0.1.12 has an unsupported architecture"]);
+    assert_eq!(check(|host| host.architecture = "aarch64".to_owned()), [""; 0]);
 }
 
 #[test]
@@ -82,10 +69,7 @@ fn refuses_two_names_of_one_machine() {
         host_mut(&mut observed, node).machine_id = "machine-1".to_owned();
         host_mut(&mut observed, node).addresses = both.clone();
     }
-    assert_eq!(
-        admitted(&observed, None),
-        ["error nodes.2.host: Two nodes on one machine"]
-    );
+    assert_eq!(admitted(&observed, None), ["error nodes.2.host: Two nodes on one machine"]);
     // Hosts without a known identity may all be the same, or not.
     let mut observed = bare_hosts();
     for node in ["1", "2"] {
@@ -106,10 +90,7 @@ fn reports_cloned_machines() {
 #[test]
 fn refuses_an_address_that_the_host_does_not_have() {
     let other = check(|host| host.addresses = vec!["192.168.0.1".to_owned()]);
-    assert_eq!(
-        other,
-        ["error nodes.2.address: Host 10.0.1.12 has no address 10.0.1.12"]
-    );
+    assert_eq!(other, ["error nodes.2.address: Host 10.0.1.12 has no address 10.0.1.12"]);
     assert_eq!(check(|host| host.addresses.clear()), [""; 0]);
 }
 
@@ -120,20 +101,13 @@ fn refuses_ports_in_use() {
             host.ports.insert(number, fact.clone());
         })
     };
-    let claimed = |by: &str| PortFact {
-        claimed_by: by.to_owned(),
-        ..PortFact::default()
-    };
+    let claimed = |by: &str| PortFact { claimed_by: by.to_owned(), ..PortFact::default() };
     assert_eq!(
         port(2379, claimed("etcd_cluster/events")),
         ["error client_port: Port 2379 on 10.0.1.12 belongs to etcd_cluster/events"]
     );
     assert_eq!(port(2379, claimed("etcd_cluster/k8s")), [""; 0]);
-    let listening = PortFact {
-        listening: true,
-        process: "etcd".to_owned(),
-        ..PortFact::default()
-    };
+    let listening = PortFact { listening: true, process: "etcd".to_owned(), ..PortFact::default() };
     assert_eq!(
         port(2380, listening.clone()),
         ["error peer_port: Port 2380 on 10.0.1.12 is already in use"]
@@ -144,17 +118,10 @@ fn refuses_ports_in_use() {
 #[test]
 fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     let mut observed = bare_hosts();
-    let claimed = PortFact {
-        claimed_by: "etcd_cluster/one".to_owned(),
-        ..PortFact::default()
-    };
+    let claimed = PortFact { claimed_by: "etcd_cluster/one".to_owned(), ..PortFact::default() };
     host_mut(&mut observed, "2").ports.insert(2379, claimed);
     let mut problems = Problems::default();
-    admit(
-        &ClusterState::new(&desired(3), &observed),
-        None,
-        &mut problems,
-    );
+    admit(&ClusterState::new(&desired(3), &observed), None, &mut problems);
     let detail = &problems.0.first().expect("an error").detail();
     let hint = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
     assert!(detail.contains(hint), "{detail}");
@@ -170,12 +137,7 @@ fn refuses_a_name_registered_to_another_cluster() {
             host: "10.0.1.10".to_owned(),
         };
         let mut problems = Problems::default();
-        check_name(
-            &ClusterState::new(&desired, observed),
-            id,
-            &registered,
-            &mut problems,
-        );
+        check_name(&ClusterState::new(&desired, observed), id, &registered, &mut problems);
         problems.has_errors()
     };
     assert!(refused(&bare_hosts(), None, "another"));
@@ -190,10 +152,7 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     let mut observed = bare_hosts();
     let host = host_mut(&mut observed, "2");
     let unit = "etcd-k8s-2.service";
-    host.units.insert(
-        unit.to_owned(),
-        crate::observation::facts::UnitFact::default(),
-    );
+    host.units.insert(unit.to_owned(), crate::observation::facts::UnitFact::default());
     let path = "/etc/etcd/etcd-k8s-2-conf.yaml".to_owned();
     host.files.insert(path, FileFact::default());
     let listening = PortFact {
@@ -204,11 +163,7 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     };
     host.ports.insert(2379, listening);
     let mut problems = Problems::default();
-    admit(
-        &ClusterState::new(&desired(3), &observed),
-        None,
-        &mut problems,
-    );
+    admit(&ClusterState::new(&desired(3), &observed), None, &mut problems);
     let [problem] = problems.0.as_slice() else {
         panic!("{problems:?}");
     };
@@ -229,11 +184,8 @@ fn refuses_unmanaged_files() {
         put(path, FileFact::default()),
         ["error name: /etc/etcd/etcd-k8s-2-conf.yaml on 10.0.1.12 is not managed by this provider"]
     );
-    let directory = |populated| FileFact {
-        kind: FileKind::Directory,
-        populated,
-        ..FileFact::default()
-    };
+    let directory =
+        |populated| FileFact { kind: FileKind::Directory, populated, ..FileFact::default() };
     assert_eq!(
         put(data, directory(true)),
         ["error name: /var/lib/etcd/etcd-k8s-2 on 10.0.1.12 is not managed by this provider"]
@@ -245,10 +197,7 @@ fn refuses_unmanaged_files() {
 /// The root of another CA with the same name, used by another cluster.
 fn other_root(host: &mut HostFacts) {
     let path = "/etc/etcd/ssl/main-root_ca.crt".to_owned();
-    let file = FileFact {
-        owner: "etcd_cluster/events".to_owned(),
-        ..FileFact::default()
-    };
+    let file = FileFact { owner: "etcd_cluster/events".to_owned(), ..FileFact::default() };
     let certificate = CertificateFact {
         present: true,
         fingerprint: "f".repeat(64),
@@ -328,18 +277,11 @@ fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
     // Resuming an unfinished creation does not hide them either.
     for id in [None, Some(desired.id.as_str())] {
         let mut problems = Problems::default();
-        admit(
-            &ClusterState::new(&desired, &left_on(&["3"])),
-            id,
-            &mut problems,
-        );
+        admit(&ClusterState::new(&desired, &left_on(&["3"])), id, &mut problems);
         let [problem] = problems.0.as_slice() else {
             panic!("{problems:?}");
         };
-        assert_eq!(
-            problem.summary,
-            "Leftovers of a deleted cluster k8s are on 10.0.1.13"
-        );
+        assert_eq!(problem.summary, "Leftovers of a deleted cluster k8s are on 10.0.1.13");
         let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
         assert!(problem.detail().ends_with(&command), "{}", problem.detail());
     }

@@ -54,10 +54,7 @@ fn reported_with(
 ) -> String {
     let left = leftovers(&ClusterState::new(desired, observed));
     let probes = left.iter().map(|left| {
-        let mut host = HostFacts {
-            etcd: Some(etcd.clone()),
-            ..HostFacts::default()
-        };
+        let mut host = HostFacts { etcd: Some(etcd.clone()), ..HostFacts::default() };
         let reach = left.reach(desired).expect("a member");
         if started.contains(&left.key.as_str()) {
             host.files.insert(reach.wal, FileFact::default());
@@ -68,11 +65,7 @@ fn reported_with(
     let mut problems = Problems::default();
     check_leftovers(desired, &left, &probes, &mut problems);
     let line = |problem: model::Problem| {
-        let kind = if problem.is_error() {
-            "error"
-        } else {
-            "warning"
-        };
+        let kind = if problem.is_error() { "error" } else { "warning" };
         format!("{kind}: {} {}", problem.summary, problem.detail())
     };
     let lines: Vec<String> = problems.0.into_iter().map(line).collect();
@@ -90,25 +83,15 @@ fn keeps_leftovers_if_any_host_recorded_quorum() {
         reported.contains("node 3 (10.0.1.13) has a record that the cluster reached quorum"),
         "{reported}"
     );
-    assert!(
-        reported.contains("client_port 2379, peer_port 2380"),
-        "{reported}"
-    );
+    assert!(reported.contains("client_port 2379, peer_port 2380"), "{reported}");
     assert!(reported.contains("Nothing was changed."), "{reported}");
 }
 
 #[test]
 fn keeps_leftovers_if_any_member_has_a_leader() {
-    let leader = EtcdFact {
-        reachable: true,
-        leader_id: 7,
-        ..EtcdFact::default()
-    };
+    let leader = EtcdFact { reachable: true, leader_id: 7, ..EtcdFact::default() };
     let reported = reported(&with_ports(), &left(&[]), &leader, true);
-    assert!(
-        reported.contains("the member on node 1 (10.0.1.11) has a leader"),
-        "{reported}"
-    );
+    assert!(reported.contains("the member on node 1 (10.0.1.11) has a leader"), "{reported}");
 }
 
 #[test]
@@ -153,10 +136,7 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     *host_mut(&mut observed, "3") = bare;
     let unresponsive = EtcdFact::default();
     let started = reported(&moved, &observed, &unresponsive, true);
-    assert!(
-        started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
-        "{started}"
-    );
+    assert!(started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"), "{started}");
     let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1/* ";
     assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);

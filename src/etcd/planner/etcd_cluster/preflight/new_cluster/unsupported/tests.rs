@@ -12,25 +12,16 @@ use crate::{
 };
 
 fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
-    let extra = extra
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let extra = extra.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     read(&Config {
         version: version.into(),
-        options: OptionsConfig {
-            extra_options: extra.collect(),
-            ..OptionsConfig::default()
-        },
+        options: OptionsConfig { extra_options: extra.collect(), ..OptionsConfig::default() },
         ..config(3)
     })
 }
 
 fn reported(problem: &Problem) -> String {
-    let kind = if problem.is_error() {
-        "error"
-    } else {
-        "warning"
-    };
+    let kind = if problem.is_error() { "error" } else { "warning" };
     format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
 }
 
@@ -77,29 +68,13 @@ fn refuses_options_that_make_a_cluster_unusable() {
         ("bcrypt-cost", "31", RANGE),
         ("compact-hash-check-time", "0s", RANGE),
         ("distributed-tracing-sampling-rate", "1000001", RANGE),
-        (
-            "enable-grpc-gateway",
-            "true",
-            "The gRPC gateway requires http_gateway",
-        ),
-        (
-            "cipher-suites",
-            "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
-            SUITES,
-        ),
+        ("enable-grpc-gateway", "true", "The gRPC gateway requires http_gateway"),
+        ("cipher-suites", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", SUITES),
         ("cipher-suites", "TLS_AES_128_GCM_SHA256", SUITES),
         ("auth-token", "jwt,sign-method=RS256", TOKEN),
         ("auth-token", "jwt,sign-method=HS256,pub-key=/a", TOKEN),
-        (
-            "auth-token",
-            "jwt,sign-method=ES256,priv-key=/a,ttl=1",
-            TOKEN,
-        ),
-        (
-            "LeaseCheckpointPersist",
-            "true",
-            "Members cannot start with this feature gate",
-        ),
+        ("auth-token", "jwt,sign-method=ES256,priv-key=/a,ttl=1", TOKEN),
+        ("LeaseCheckpointPersist", "true", "Members cannot start with this feature gate"),
     ] {
         let wrong = format!("error extra_options.{name}: {wrong}");
         assert_eq!(check("3.6.16", &[(name, value)]), [wrong], "{name} {value}");
@@ -114,10 +89,7 @@ fn refuses_options_that_make_a_cluster_unusable() {
         ),
         ("auth-token", "simple"),
         ("auth-token", "jwt,sign-method=ES256,pub-key=/a,ttl=10m"),
-        (
-            "feature-gates",
-            "LeaseCheckpoint=true,LeaseCheckpointPersist=true",
-        ),
+        ("feature-gates", "LeaseCheckpoint=true,LeaseCheckpointPersist=true"),
     ] {
         assert_eq!(check("3.6.16", &[(name, value)]), [""; 0], "{name} {value}");
     }
@@ -162,9 +134,8 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
     };
     assert_eq!(
         check(&facts),
-        [
-            "error extra_options.auth-token: etcd cannot read /etc/jwt.pem on node 2 (10.0.1.12), node 3 (10.0.1.13)"
-        ]
+        ["error extra_options.auth-token: etcd cannot read /etc/jwt.pem on node 2 (10.0.1.12), \
+          node 3 (10.0.1.13)"]
     );
     lose(&mut facts, "2");
     lose(&mut facts, "3");
@@ -183,10 +154,7 @@ fn take_over_stays_until_members_can_read_allowed_hostname() {
         check_settings(Some(&before), &desired, &mut problems);
         problems.has_errors()
     };
-    assert_eq!(
-        ["3.5.13", "3.5.14", "3.5.15"].map(is_refused),
-        [true, true, false]
-    );
+    assert_eq!(["3.5.13", "3.5.14", "3.5.15"].map(is_refused), [true, true, false]);
 }
 
 #[test]

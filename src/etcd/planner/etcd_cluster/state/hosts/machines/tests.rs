@@ -93,11 +93,7 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     let mut facts = observed(&desired);
     cloned(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(
-        &ClusterState::new(&desired, &facts),
-        &observed(&desired),
-        &mut problems,
-    );
+    check_machines(&ClusterState::new(&desired, &facts), &observed(&desired), &mut problems);
     let reported = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
@@ -128,13 +124,9 @@ fn remembers_the_machine_of_an_unreachable_host() {
     let known = observed(&desired);
     let mut unreachable = known.clone();
     lose(&mut unreachable, "2");
-    let unreachable = unreachable
-        .remembering(&known)
-        .remembering(&Observed::default());
+    let unreachable = unreachable.remembering(&known).remembering(&Observed::default());
     assert_eq!(unreachable.machine(&key("2")), Some("machine-2"));
-    let stored = Observed::load(&unreachable.store())
-        .expect("ours")
-        .expect("facts");
+    let stored = Observed::load(&unreachable.store()).expect("ours").expect("facts");
     let mut other = known.clone();
     host_mut(&mut other, "2").machine_id = "machine-9".to_owned();
     host_mut(&mut other, "2").owner = None;
@@ -168,11 +160,7 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
     let mut facts = observed(&desired);
     change(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(
-        &ClusterState::new(&desired, &facts),
-        &facts.clone(),
-        &mut problems,
-    );
+    check_machines(&ClusterState::new(&desired, &facts), &facts.clone(), &mut problems);
     assert!(problems.0.is_empty(), "{problems:?}");
     let steps = plan(&desired, &facts).sentences();
     assert!(steps.contains(&"start node 2".to_owned()), "{steps:?}");
@@ -184,11 +172,7 @@ fn explains_how_to_clear_the_files_of_a_reverted_node() {
         let (configured, before) = (desired(4), observed(&desired(3)));
         let (mut now, mut problems) = (observed(&configured), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
-        check_machines(
-            &ClusterState::new(&configured, &now),
-            &before,
-            &mut problems,
-        );
+        check_machines(&ClusterState::new(&configured, &now), &before, &mut problems);
         problems.0[0].detail().contains("leave etcd_cluster/k8s")
     };
     assert!(is_reported("5"));

@@ -16,11 +16,7 @@ fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
     let mut notes = Notes::default();
     notes.take(observed);
     let manifest = notes.manifest(stage, &key(node), Note::NeedsRestart);
-    host_mut(observed, node)
-        .owner
-        .as_mut()
-        .expect("an owner")
-        .manifest = manifest.to_json();
+    host_mut(observed, node).owner.as_mut().expect("an owner").manifest = manifest.to_json();
 }
 
 fn certificate<'a>(
@@ -30,19 +26,12 @@ fn certificate<'a>(
 ) -> &'a mut crate::observation::facts::CertificateFact {
     let stem = desired(1).certificate_stem(&key(node), role.as_str());
     let certificates = &mut host_mut(observed, node).certificates;
-    certificates
-        .get_mut(&format!("{stem}.crt"))
-        .expect("a certificate")
+    certificates.get_mut(&format!("{stem}.crt")).expect("a certificate")
 }
 
 fn restarted(steps: &[Step]) -> Vec<&str> {
-    let restarts = steps
-        .iter()
-        .filter(|step| matches!(step, Step::RestartMember { .. }));
-    restarts
-        .filter_map(Step::node)
-        .map(NodeKey::as_str)
-        .collect()
+    let restarts = steps.iter().filter(|step| matches!(step, Step::RestartMember { .. }));
+    restarts.filter_map(Step::node).map(NodeKey::as_str).collect()
 }
 
 #[test]
@@ -51,10 +40,7 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     let prepared =
         configurations(&ClusterState::new(&configured, &observed(&desired(3)))).swap_remove(0);
     let mut facts = observed(&prepared);
-    assert_eq!(
-        configurations(&ClusterState::new(&configured, &facts)).len(),
-        2
-    );
+    assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 2);
     owe_restart(&prepared, &mut facts, "3");
     let first = &configurations(&ClusterState::new(&configured, &facts))[0];
     assert!(first.is_leaving_its_ca());
@@ -71,20 +57,14 @@ fn peer_certificates_are_reissued_only_after_the_last_restart() {
     }
     let reissued = |facts: &Observed| {
         let steps = plan(&issued, facts).steps.into_iter();
-        steps
-            .filter(|step| matches!(step, Step::IssueCertificate { .. }))
-            .count()
+        steps.filter(|step| matches!(step, Step::IssueCertificate { .. })).count()
     };
     assert_eq!(reissued(&facts), 3);
     owe_restart(&issued, &mut facts, "3");
     assert_eq!(reissued(&facts), 0);
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["3"]);
     certificate(&mut facts, "3", Role::Peer).key_matches = false;
-    assert_eq!(
-        reissued(&facts),
-        1,
-        "it cannot start with a damaged certificate"
-    );
+    assert_eq!(reissued(&facts), 1, "it cannot start with a damaged certificate");
 }
 
 #[test]
@@ -108,10 +88,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     let client = certificate(&mut facts, "2", Role::Client);
     client.error.clear();
     "not signed by main".clone_into(&mut client.chain_error);
-    assert_eq!(
-        configurations(&ClusterState::new(&configured, &facts)).len(),
-        2
-    );
+    assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 2);
 }
 
 #[test]
@@ -122,16 +99,8 @@ fn rejoin_of_a_wiped_host_is_announced() {
     assert_eq!(outlook.blocked, [""; 0]);
     let join = Step::AddLearner { node: key("3") };
     let needed = join.grant().expect("a disruption").disruption;
-    assert!(
-        outlook.consent.grant(&needed).is_some(),
-        "{:?}",
-        outlook.steps
-    );
-    assert_eq!(
-        warned(&configured, &facts).len(),
-        1,
-        "the outage is announced"
-    );
+    assert!(outlook.consent.grant(&needed).is_some(), "{:?}", outlook.steps);
+    assert_eq!(warned(&configured, &facts).len(), 1, "the outage is announced");
 }
 
 #[test]
@@ -154,17 +123,15 @@ fn resumed_rotation_announces_other_repairs() {
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
         }
-        assert_eq!(
-            configurations(&ClusterState::new(&configured, &facts)).len(),
-            remaining
-        );
+        assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), remaining);
         let outlook = forecast(&configured, &facts);
         let grant = outlook.consent.grant(&Disruption::Compact);
         assert!(grant.is_some(), "{:?}", outlook.steps);
     }
 }
 
-/// Damages a certificate of these members. They keep serving, but cannot be queried without a client or server certificate.
+/// Damages a certificate of these members. They keep serving, but cannot be queried without a
+/// client or server certificate.
 fn damaged(members: usize, nodes: &[&str], role: Role) -> Observed {
     let mut facts = observed(&desired(members));
     for node in nodes {
@@ -178,12 +145,9 @@ fn damaged(members: usize, nodes: &[&str], role: Role) -> Observed {
 
 #[test]
 fn a_majority_with_damaged_certificates_restarts_together() {
-    for (members, nodes) in [
-        (2, &["2"][..]),
-        (3, &["2", "3"]),
-        (3, &["1", "2", "3"]),
-        (5, &["1", "3", "5"]),
-    ] {
+    for (members, nodes) in
+        [(2, &["2"][..]), (3, &["2", "3"]), (3, &["1", "2", "3"]), (5, &["1", "3", "5"])]
+    {
         for role in Role::ALL {
             let (configured, facts) = (moving_with(members), damaged(members, nodes, role));
             let outlook = forecast(&configured, &facts);
@@ -208,22 +172,13 @@ fn an_outage_that_the_plan_did_not_announce_is_refused_before_any_step() {
     let view = View::of(moving(), damaged(3, &["2", "3"], Role::Peer));
     let second_task = |consent: Consent| {
         let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
-        assert!(matches!(
-            rollout.next_task(&view.observed),
-            Some(Ok(Task::Observe(_)))
-        ));
+        assert!(matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_)))));
         rollout.next_task(&view.observed)
     };
     let of_healthy = forecast(&moving(), &observed(&desired(3))).consent;
-    assert!(matches!(
-        second_task(of_healthy),
-        Some(Err(Halt::Refused(_)))
-    ));
+    assert!(matches!(second_task(of_healthy), Some(Err(Halt::Refused(_)))));
     let of_damaged = forecast(&view.desired, &view.observed).consent;
-    assert!(matches!(
-        second_task(of_damaged),
-        Some(Ok(Task::Converge(_)))
-    ));
+    assert!(matches!(second_task(of_damaged), Some(Ok(Task::Converge(_)))));
 }
 
 #[test]
@@ -288,16 +243,8 @@ fn members_that_trust_both_roots_get_new_certificates_without_an_outage() {
         "not PEM".clone_into(&mut certificate(&mut facts, node, Role::Client).error);
         silence(&mut facts, node);
     }
-    assert_eq!(
-        configurations(&ClusterState::new(&configured, &facts)).len(),
-        2
-    );
-    assert_eq!(
-        forecast(&configured, &facts)
-            .consent
-            .grant(&Disruption::RestartAll),
-        None
-    );
+    assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 2);
+    assert_eq!(forecast(&configured, &facts).consent.grant(&Disruption::RestartAll), None);
 }
 
 #[test]
@@ -308,10 +255,7 @@ fn a_split_brain_blocks_the_full_restart() {
     }
     let outlook = forecast(&moving(), &facts);
     assert!(
-        outlook
-            .blocked
-            .iter()
-            .any(|reason| reason.starts_with("split brain: ")),
+        outlook.blocked.iter().any(|reason| reason.starts_with("split brain: ")),
         "{:?}",
         outlook.blocked
     );
@@ -321,14 +265,8 @@ fn a_split_brain_blocks_the_full_restart() {
     let view = View::of(moving(), damaged(3, &["2", "3"], Role::Client));
     let consent = forecast(&view.desired, &view.observed).consent;
     let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
-    assert!(matches!(
-        rollout.next_task(&view.observed),
-        Some(Ok(Task::Observe(_)))
-    ));
-    assert!(matches!(
-        rollout.next_task(&facts),
-        Some(Err(Halt::Blocked(_)))
-    ));
+    assert!(matches!(rollout.next_task(&view.observed), Some(Ok(Task::Observe(_)))));
+    assert!(matches!(rollout.next_task(&facts), Some(Err(Halt::Blocked(_)))));
 }
 
 #[test]
@@ -356,10 +294,7 @@ fn a_member_that_missed_the_rotation_is_never_awaited() {
     // The others only need an election, and a restart for another option.
     let tuned = rotated.with(|next| next.options.set("snapshot-count", "20000"));
     let steps = planned(&tuned, &with_all_data);
-    assert!(
-        steps.contains("wait until nodes 1, 3 are healthy"),
-        "{steps}"
-    );
+    assert!(steps.contains("wait until nodes 1, 3 are healthy"), "{steps}");
 }
 
 #[test]
@@ -375,22 +310,10 @@ fn a_wiped_host_does_not_make_a_missed_rotation_look_unfinished() {
         }
         facts
     };
-    assert!(!is_ahead(&ClusterState::new(
-        &rotated,
-        &with(&["2"], &["2"])
-    )));
-    assert!(!is_ahead(&ClusterState::new(
-        &rotated,
-        &with(&["2"], &["3"])
-    )));
-    assert!(is_ahead(&ClusterState::new(
-        &rotated,
-        &with(&["1", "2"], &["3"])
-    )));
+    assert!(!is_ahead(&ClusterState::new(&rotated, &with(&["2"], &["2"]))));
+    assert!(!is_ahead(&ClusterState::new(&rotated, &with(&["2"], &["3"]))));
+    assert!(is_ahead(&ClusterState::new(&rotated, &with(&["1", "2"], &["3"]))));
     let mut facts = with(&["2"], &[]);
     lose(&mut facts, "3");
-    assert!(
-        is_ahead(&ClusterState::new(&rotated, &facts)),
-        "2 and 3 may be a quorum"
-    );
+    assert!(is_ahead(&ClusterState::new(&rotated, &facts)), "2 and 3 may be a quorum");
 }

@@ -88,11 +88,7 @@ fn an_interrupted_rotation_resumes() {
         edit(&mut facts, node, &file, &path(from), &path(to));
         configurations(&ClusterState::new(&configured, &facts)).len()
     };
-    let (main, both, next) = (
-        "main-root_ca.crt",
-        "main-next-roots.crt",
-        "next-root_ca.crt",
-    );
+    let (main, both, next) = ("main-root_ca.crt", "main-next-roots.crt", "next-root_ca.crt");
     assert_eq!(trust("1", main, both), 3);
     assert_eq!(trust("2", main, both), 3);
     assert_eq!(trust("3", main, both), 2, "all trust both");
@@ -104,33 +100,20 @@ fn announced(desired: &Desired, observed: &Observed) -> String {
     let outlook = forecast(desired, observed);
     let blocked = outlook.blocked.into_iter();
     let blocked = blocked.map(|reason| format!("blocked: {reason}"));
-    outlook
-        .steps
-        .into_iter()
-        .chain(blocked)
-        .collect::<Vec<_>>()
-        .join("\n")
+    outlook.steps.into_iter().chain(blocked).collect::<Vec<_>>().join("\n")
 }
 
 /// The warnings of a plan, abbreviated.
 fn warned(desired: &Desired, observed: &Observed) -> Vec<String> {
     let mut problems = Problems::default();
     warn(&ClusterState::new(desired, observed), &mut problems);
-    problems
-        .0
-        .into_iter()
-        .map(|problem| problem.summary)
-        .collect()
+    problems.0.into_iter().map(|problem| problem.summary).collect()
 }
 
 /// Expires all certificates of a member, so that it rejects every connection.
 fn expire(observed: &mut Observed, node: &str) {
     let host = host_mut(observed, node);
-    for fact in host
-        .certificates
-        .values_mut()
-        .filter(|fact| fact.not_after_ms != 0)
-    {
+    for fact in host.certificates.values_mut().filter(|fact| fact.not_after_ms != 0) {
         fact.not_after_ms = host.now_ms - 1;
     }
     silence(observed, node);
@@ -164,11 +147,7 @@ fn a_rotation_skips_a_lost_host() {
     );
     let stages = configurations(&ClusterState::new(&configured, &facts));
     let plan = plan_without_ca(&stages[0], &facts);
-    assert_eq!(
-        lint(&stages[0], &facts, &plan),
-        [],
-        "it is safe as announced"
-    );
+    assert_eq!(lint(&stages[0], &facts, &plan), [], "it is safe as announced");
     // With five members, the others keep quorum throughout.
     let (configured, mut facts) = (moving_with(5), observed(&desired(5)));
     lose(&mut facts, "3");
@@ -248,33 +227,17 @@ fn members_with_expired_certificates_restart_together() {
     .assert_eq(&lines(stage, &facts, &plan(stage, &facts)));
     // The apply was interrupted after the first member got its new certificates.
     let host = host_mut(&mut facts, "1");
-    for fact in host
-        .certificates
-        .values_mut()
-        .filter(|fact| fact.not_after_ms != 0)
-    {
+    for fact in host.certificates.values_mut().filter(|fact| fact.not_after_ms != 0) {
         fact.not_after_ms = host.now_ms + 1;
         "not signed by main".clone_into(&mut fact.chain_error);
     }
-    assert_eq!(
-        configurations(&ClusterState::new(&configured, &facts)).len(),
-        1
-    );
+    assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 1);
     // If only one member's certificates have expired, the others keep serving.
     let mut facts = observed(&desired(3));
     expire(&mut facts, "1");
-    assert_eq!(
-        configurations(&ClusterState::new(&configured, &facts)).len(),
-        3
-    );
-    let plan = plan_without_ca(
-        &configurations(&ClusterState::new(&configured, &facts))[0],
-        &facts,
-    );
-    let restarts = plan
-        .steps
-        .iter()
-        .filter(|step| matches!(step, Step::RestartMember { .. }));
+    assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 3);
+    let plan = plan_without_ca(&configurations(&ClusterState::new(&configured, &facts))[0], &facts);
+    let restarts = plan.steps.iter().filter(|step| matches!(step, Step::RestartMember { .. }));
     assert_eq!(restarts.count(), 2, "{plan:?}");
 }
 
@@ -282,19 +245,12 @@ fn members_with_expired_certificates_restart_together() {
 fn a_member_that_serves_is_not_left_behind() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
-    assert_eq!(
-        check_unreachable_members(&ClusterState::new(&configured, &facts)),
-        None
-    );
-    host_mut(&mut facts, "1")
-        .healthy_remote_voters
-        .insert(id(&key("3")));
+    assert_eq!(check_unreachable_members(&ClusterState::new(&configured, &facts)), None);
+    host_mut(&mut facts, "1").healthy_remote_voters.insert(id(&key("3")));
     let refusal = check_unreachable_members(&ClusterState::new(&configured, &facts))
         .expect("the others hear it");
     assert!(
-        refusal
-            .cause
-            .starts_with("the member on node 3 (10.0.1.13) is serving"),
+        refusal.cause.starts_with("the member on node 3 (10.0.1.13) is serving"),
         "{refusal:?}"
     );
 }
@@ -303,9 +259,7 @@ fn a_member_that_serves_is_not_left_behind() {
 fn a_member_that_serves_during_an_election_is_not_left_behind() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
-    host_mut(&mut facts, "1")
-        .leaderless_remote_voters
-        .insert(id(&key("3")));
+    host_mut(&mut facts, "1").leaderless_remote_voters.insert(id(&key("3")));
     assert!(check_unreachable_members(&ClusterState::new(&configured, &facts)).is_some());
 }
 
@@ -316,17 +270,12 @@ fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others()
     let mut facts = observed(&desired);
     let revert = |facts: &mut Observed, node: &str| {
         let path = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
-        rewrite(facts, node, &path, |text| {
-            text.replace("next-root_ca.crt", "main-root_ca.crt")
-        });
+        rewrite(facts, node, &path, |text| text.replace("next-root_ca.crt", "main-root_ca.crt"));
     };
     revert(&mut facts, "3");
     assert!(!is_ahead(&ClusterState::new(&desired, &facts)));
     revert(&mut facts, "2");
-    assert!(
-        is_ahead(&ClusterState::new(&desired, &facts)),
-        "most trust the other one"
-    );
+    assert!(is_ahead(&ClusterState::new(&desired, &facts)), "most trust the other one");
 }
 
 #[test]
@@ -350,10 +299,7 @@ fn no_certificate_is_requested_from_a_lost_ca() {
 #[test]
 fn members_that_trust_both_roots_rotate_without_a_restart() {
     let (mut before, mut configured) = (desired(3), moving());
-    before
-        .trusted_roots
-        .0
-        .insert("f00d".to_owned(), "root".to_owned());
+    before.trusted_roots.0.insert("f00d".to_owned(), "root".to_owned());
     configured.trusted_roots = before.trusted_roots.clone();
     let is_refused = |facts: &Observed| {
         let mut problems = Problems::default();
@@ -377,10 +323,7 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
 #[test]
 fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     let (mut before, mut configured) = (desired(3), moving());
-    before
-        .trusted_roots
-        .0
-        .insert("beef".to_owned(), "root".to_owned());
+    before.trusted_roots.0.insert("beef".to_owned(), "root".to_owned());
     configured.change.has_new_roots = true;
     let (mut facts, mut problems) = (observed(&before), Problems::default());
     lose(&mut facts, "3");
@@ -402,10 +345,7 @@ fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
         }
     }
     assert!(has_left(&ClusterState::new(&registered, &facts)));
-    assert!(
-        !has_left(&ClusterState::new(&desired(3), &facts)),
-        "it is still their issuer"
-    );
+    assert!(!has_left(&ClusterState::new(&desired(3), &facts)), "it is still their issuer");
     lose(&mut facts, "3");
     assert!(!has_left(&ClusterState::new(&registered, &facts)));
 }

@@ -1,0 +1,83 @@
+//! Control plane machines and their protection are never removed without explicit confirmation.
+
+use std::fs;
+
+use serde_json::json;
+use tests::Outcome;
+
+use crate::tree::Tree;
+
+const UNIT: &str = "clusters/cluster-102/compute";
+
+/// Fakes a state in which the unit created these.
+fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Outcome {
+    tree.pretend(unit, &json!({}))?;
+    let path = tree.state(unit);
+    let mut state: serde_json::Value = serde_json::from_slice(&fs::read(&path)?)?;
+    let instances: Vec<_> = keys
+        .iter()
+        .zip(102_011..)
+        .map(|(key, number)| {
+            let attributes = json!({"id": number.to_string(), "vm_id": number});
+            json!({"index_key": key, "schema_version": 0, "attributes": attributes})
+        })
+        .collect();
+    state["resources"] = json!([{
+        "mode": "managed", "type": kind, "name": name,
+        "provider": "provider[\"registry.opentofu.org/bpg/proxmox\"]", "instances": instances,
+    }]);
+    // As OpenTofu writes it.
+    fs::write(path, format!("{state:#}"))?;
+    Ok(())
+}
+
+#[test]
+fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
+    let tree = Tree::new()?;
+    tree.pretend_artifacts()?;
+    let cluster = "clusters/cluster-102/cluster.hcl";
+    let machines = ["lunacp01", "lunacp02", "lunacp03", "lunawk01"];
+    pretend(&tree, UNIT, "proxmox_virtual_environment_vm", "node", &machines)?;
+    let before = fs::read(tree.state(UNIT))?;
+    for (from, to, refusal) in [
+        (
+            "controlplanes = 3",
+            "controlplanes = 1",
+            "would destroy control plane nodes without removing their etcd members: lunacp02, \
+             lunacp03.",
+        ),
+        (
+            "cluster_id    = 102",
+            "cluster_id    = 109",
+            "would destroy every VM of the cluster, including the etcd data: the VMs were created \
+             with cluster_id = 102.",
+        ),
+    ] {
+        tree.edit(cluster, from, to)?;
+        for arguments in [&["plan"][..], &["apply", "-auto-approve"]] {
+            let run = tree.terragrunt(UNIT, arguments)?;
+            assert_ne!(run.code, 0, "{run}");
+            run.expect_output(refusal);
+            assert_eq!(fs::read(tree.state(UNIT))?, before);
+        }
+        tree.edit(cluster, to, from)?;
+    }
+    let destroy = tree.terragrunt(UNIT, &["destroy", "-auto-approve"])?;
+    assert_ne!(destroy.code, 0, "{destroy}");
+    destroy.expect_output("set TALOS_PROTECTED=false");
+    assert_eq!(fs::read(tree.state(UNIT))?, before);
+    Ok(())
+}
+
+#[test]
+fn rules_of_a_cluster_that_lost_its_number_stay() -> Outcome {
+    const RULES: &str = "proxmox_virtual_environment_cluster_firewall_security_group";
+    const UNIT: &str = "common/1-firewall";
+    let tree = Tree::new()?;
+    pretend(&tree, UNIT, RULES, "cluster", &["101", "102", "103"])?;
+    tree.edit("clusters/cluster-102/cluster.hcl", "cluster_id    = 102", "cluster_id    = 109")?;
+    let run = tree.terragrunt(UNIT, &["plan"])?;
+    assert_ne!(run.code, 0, "{run}");
+    run.expect_output("would delete the firewall rules of cluster 102");
+    Ok(())
+}
