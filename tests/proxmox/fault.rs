@@ -71,7 +71,8 @@ pub enum TaskEnd {
 /// The active faults.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
-    pub(crate) calls: Vec<Fault>,
+    /// Each with whether it has affected a call.
+    pub(crate) calls: Vec<(Fault, bool)>,
     /// The outcomes of the next tasks, by kind.
     pub(crate) task_ends: Vec<(String, TaskEnd)>,
     /// The number of polls for which a new task is unknown.
@@ -97,12 +98,13 @@ pub(crate) struct Faults {
 impl Faults {
     /// The fault that matches a call, if any. Decrements its count.
     pub(crate) fn of_call(&mut self, method: &str, path: &str, node: &str) -> Option<Effect> {
-        let index = self.calls.iter().position(|fault| {
+        let index = self.calls.iter().position(|(fault, _)| {
             path.contains(&fault.path)
                 && fault.method.as_deref().is_none_or(|expected| expected == method)
                 && fault.node.as_deref().is_none_or(|expected| expected == node)
         })?;
-        let fault = &mut self.calls[index];
+        let (fault, was_triggered) = &mut self.calls[index];
+        *was_triggered = true;
         let effect = fault.effect.clone();
         fault.times = fault.times.saturating_sub(1);
         if fault.times == 0 {
@@ -116,7 +118,34 @@ impl Faults {
         Some(self.task_ends.remove(index).1)
     }
 
+    /// Removes the faults of calls and tasks.
+    ///
+    /// # Panics
+    /// One was never triggered, so its test has shown nothing.
+    pub(crate) fn clear(&mut self) {
+        let mut calls = std::mem::take(&mut self.calls);
+        calls.retain(|(_, was_triggered)| !was_triggered);
+        let tasks = std::mem::take(&mut self.task_ends);
+        assert!(
+            std::thread::panicking() || (calls.is_empty() && tasks.is_empty()),
+            "faults were never triggered: {calls:?} {tasks:?}"
+        );
+    }
+
     pub(crate) fn is_offline(&self, storage: &str, node: &str) -> bool {
         self.offline.get(storage).is_some_and(|nodes| nodes.is_empty() || nodes.contains(node))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Server, Spec};
+
+    #[test]
+    #[should_panic(expected = "never triggered")]
+    fn a_fault_that_no_call_meets_fails_its_test() {
+        let server = Server::start(Spec::default()).expect("a server");
+        server.fault(Fault::once("/misspelt", Effect::Silence));
     }
 }

@@ -250,14 +250,13 @@ impl Server {
 
     /// Adds a fault of calls.
     pub fn fault(&self, fault: Fault) {
-        self.cluster.faults().calls.push(fault);
+        self.cluster.faults().calls.push((fault, false));
     }
 
-    /// Clears all faults of calls and tasks, including those that have not been triggered.
+    /// Clears all faults of calls and tasks. Like dropping the server, it panics if one was never
+    /// triggered.
     pub fn clear_faults(&self) {
-        let mut faults = self.cluster.faults();
-        faults.calls.clear();
-        faults.task_ends.clear();
+        self.cluster.faults().clear();
     }
 
     /// The next task of this kind (`imgcopy`, `download`, `imgdel`) ends like this.
@@ -360,6 +359,7 @@ impl Drop for Server {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
+        self.clear_faults();
     }
 }
 
