@@ -7,7 +7,7 @@ mod cases;
 
 use std::{error::Error, fs, sync::Arc};
 
-use host::{Helper, HelperSource, Identity, KnownHosts, Pool, Profile, Target};
+use host::{Helper, HelperSource, Identity, KnownHosts, Pool, Profile, SshTarget};
 use lab::{
     Family, Host, HostSpec, Release,
     bucket::{Bucket, KEY, SECRET},
@@ -21,7 +21,7 @@ const FILL: &str = "s=/etc/etcd/ssl; for i in $(seq 40); do head -c 1000000 /dev
                     --cacert $s/main-root_ca.crt --cert $s/etcd-k8s-1-client.crt --key \
                     $s/etcd-k8s-1-client.key put key || exit 0; done; exit 1";
 
-fn target(host: &Host) -> Target {
+fn target(host: &Host) -> SshTarget {
     let mut profile = Profile::new(host.user());
     profile.identities.push(Identity::KeyFile {
         path: host.private_key_file(),
@@ -29,7 +29,7 @@ fn target(host: &Host) -> Target {
         certificate_file: None,
     });
     profile.known_hosts.push(KnownHosts::File(host.known_hosts_file()));
-    Target {
+    SshTarget {
         host: host.address().to_string(),
         port: 22,
         user: None,
@@ -49,7 +49,7 @@ fn check(version: &str) -> Result<(), Box<dyn Error>> {
         "access_key_id": KEY,
         "secret_access_key": SECRET,
     });
-    let hosts: Vec<Target> = site.hosts().iter().map(target).collect();
+    let hosts: Vec<SshTarget> = site.hosts().iter().map(target).collect();
     let mut configuration = json!({});
     for (address, body) in cases::resources(version, &hosts, &s3) {
         let (kind, name) = address.split_once('.').ok_or("an address")?;

@@ -174,7 +174,7 @@ pub(crate) enum Action {
     /// Logs in as the host's user, or runs a command as that user.
     Ssh {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
         /// Command to run. Its arguments are joined with spaces, as in ssh.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
@@ -182,7 +182,7 @@ pub(crate) enum Action {
     /// Runs a command as root on a host, without SSH.
     Root {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
         /// Command and arguments.
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
@@ -190,32 +190,32 @@ pub(crate) enum Action {
     /// Stops a host abruptly, to simulate a power failure.
     PowerOff {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
     /// Starts a stopped host.
     Boot {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
     /// Reboots a host gracefully.
     Reboot {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
     /// Disconnects a host from the network.
     Cut {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
     /// Reconnects a host to the network.
     Join {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
     /// Fills a host's dedicated disk (see `up --disk`).
     Fill {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
         /// Space to leave free, such as 1M.
         #[arg(long, default_value = "0", value_parser = size)]
         free: u64,
@@ -223,13 +223,13 @@ pub(crate) enum Action {
     /// Frees the disk space that `fill` used.
     Free {
         #[command(flatten)]
-        target: Target,
+        target: LabHost,
     },
 }
 
 /// A host of a lab.
 #[derive(Debug, Args)]
-pub(crate) struct Target {
+pub(crate) struct LabHost {
     /// Name of the lab.
     #[arg(long, default_value = DEFAULT_LAB)]
     pub(crate) lab: String,

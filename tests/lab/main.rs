@@ -126,7 +126,7 @@ fn release_step(home: &Home, step: Option<ReleaseStep>) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-fn on(home: &Home, target: &arguments::Target, act: impl FnOnce(&Host) -> Outcome) -> Outcome {
+fn on(home: &Home, target: &arguments::LabHost, act: impl FnOnce(&Host) -> Outcome) -> Outcome {
     act(Lab::open(home, &target.lab)?.host(&target.host)?)
 }
 

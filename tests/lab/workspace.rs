@@ -42,7 +42,7 @@ const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to query rustc for this machine's target")]
-    Target { source: command::Error },
+    CargoTarget { source: command::Error },
     /// rustc printed unexpected output.
     #[error("the output of rustc does not name the host target")]
     NoTarget,
@@ -76,7 +76,7 @@ pub(crate) struct TestProgram {
 
 /// This machine's target.
 fn host_target() -> Result<String, Error> {
-    let about = run(&["rustc", "-vV"]).map_err(|source| Error::Target { source })?;
+    let about = run(&["rustc", "-vV"]).map_err(|source| Error::CargoTarget { source })?;
     let target = about.lines().find_map(|line| line.strip_prefix("host: "));
     Ok(target.ok_or(Error::NoTarget)?.to_owned())
 }
@@ -316,7 +316,7 @@ fn packages() -> Result<Vec<Package>, Error> {
 }
 
 /// All integration test targets, each with the name of its suite.
-fn integration_tests(packages: &[Package]) -> Vec<(String, &Target)> {
+fn integration_tests(packages: &[Package]) -> Vec<(String, &CargoTarget)> {
     let mut found = Vec::new();
     for package in packages {
         let targets = package.targets.iter().filter(|target| target.kind == ["test"]);
@@ -335,7 +335,7 @@ struct Metadata {
 struct Package {
     name: String,
     manifest_path: PathBuf,
-    targets: Vec<Target>,
+    targets: Vec<CargoTarget>,
 }
 
 fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
@@ -371,13 +371,13 @@ struct Diagnostic {
 #[derive(Deserialize)]
 struct Artifact {
     manifest_path: PathBuf,
-    target: Target,
+    target: CargoTarget,
     profile: Profile,
     executable: Option<PathBuf>,
 }
 
 #[derive(Deserialize)]
-struct Target {
+struct CargoTarget {
     name: String,
     kind: Vec<String>,
     /// Whether a plain `cargo test` runs it.
@@ -389,7 +389,7 @@ struct Profile {
     test: bool,
 }
 
-impl Target {
+impl CargoTarget {
     /// A library's suite is named after its crate, a target of `tests` after itself, any other
     /// after both.
     fn suite(&self, manifest: &Path) -> String {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use host::{Pool, Profile, Target};
+use host::{Pool, Profile, SshTarget};
 use tests::random::Random;
 
 use crate::{
@@ -27,14 +27,14 @@ fn the_model_matches_the_transcript_of_real_hosts() {
         model::run(Setup::of_three(version, 0), Random::new(0), async |world| {
             locked(&world).has_clients = false;
             locked(&world).assign_new_host(&key("4"));
-            let target = |host: &String| Target {
+            let target = |host: &String| SshTarget {
                 host: host.clone(),
                 port: 22,
                 user: None,
                 host_key: None,
                 profile: Arc::new(Profile::new("root")),
             };
-            let hosts: Vec<Target> =
+            let hosts: Vec<SshTarget> =
                 locked(&world).nodes.values().map(|node| target(&node.host)).collect();
             let configuration = cases::resources(version, &hosts, &s3())
                 .map(|(address, body)| (address.to_owned(), body));

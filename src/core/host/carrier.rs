@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use tokio::{io::DuplexStream, sync::watch, time::timeout};
 
 use crate::{
-    Error, Target,
+    Error, SshTarget,
     pipe::{Ending, Watch},
     session::Session,
 };
@@ -15,7 +15,7 @@ use crate::{
 /// hosts.
 pub trait Dial: Send + Sync {
     /// A stream to the helper on a host.
-    fn dial(&self, target: &Target) -> Result<Wire, Error>;
+    fn dial(&self, target: &SshTarget) -> Result<Wire, Error>;
 }
 
 /// A stream to a helper.

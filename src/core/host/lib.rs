@@ -57,7 +57,7 @@ pub use node::{Client, Node, Operator, failure};
 pub use node_error::{NodeError, NodeErrorKind};
 pub use pipe::Ending;
 pub use pool::Pool;
-pub use profile::{Bastion, Identity, KnownHosts, Profile, Target, Timing};
+pub use profile::{Bastion, Identity, KnownHosts, Profile, SshTarget, Timing};
 pub use proto::Failure;
 pub use proxy_command::expand_tokens;
 pub use refusal::Refusal;

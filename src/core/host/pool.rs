@@ -19,7 +19,7 @@ use tokio::{
 use tracing::{debug, info};
 
 use crate::{
-    Dial, Error, FirstUse, HelperSource, Node, Target,
+    Dial, Error, FirstUse, HelperSource, Node, SshTarget,
     launch::{CACHE, Launch, Trust},
     node::Operator,
     relay::Relay,
@@ -51,8 +51,8 @@ pub struct Pool(Arc<dyn Connect>);
 /// The pool's operations. A trait object for the same reason as
 /// [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
-    fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
-    fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()>;
+    fn node<'a>(&'a self, target: &'a SshTarget) -> BoxFuture<'a, Result<Node, Error>>;
+    fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()>;
     fn relay(&self) -> &Relay;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
@@ -66,7 +66,7 @@ struct Connections {
     cache: String,
     /// Replaces SSH.
     dial: Option<Arc<dyn Dial>>,
-    slots: Mutex<HashMap<Target, Arc<AsyncMutex<State>>>>,
+    slots: Mutex<HashMap<SshTarget, Arc<AsyncMutex<State>>>>,
     stop: watch::Sender<bool>,
 }
 
@@ -125,19 +125,19 @@ impl Pool {
     }
 
     /// The helper on a host, over the existing connection or a new one.
-    pub async fn node(&self, target: &Target) -> Result<Node, Error> {
+    pub async fn node(&self, target: &SshTarget) -> Result<Node, Error> {
         self.0.node(target).await
     }
 
     /// Like [`Pool::node`], but a host that timed out recently gets the full connect timeout again.
-    pub async fn retry(&self, target: &Target) -> Result<Node, Error> {
+    pub async fn retry(&self, target: &SshTarget) -> Result<Node, Error> {
         self.0.forget_failure(target).await;
         self.0.node(target).await
     }
 
     /// Lets a host fetch a missing helper from another host that this was called for, or offer it
     /// to them on `address`.
-    pub fn relay_helper(&self, target: &Target, address: IpAddr) {
+    pub fn relay_helper(&self, target: &SshTarget, address: IpAddr) {
         self.0.relay().add(target, address);
     }
 
@@ -153,7 +153,7 @@ impl Pool {
 }
 
 impl Connect for Connections {
-    fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>> {
+    fn node<'a>(&'a self, target: &'a SshTarget) -> BoxFuture<'a, Result<Node, Error>> {
         Box::pin(async move {
             let requested_at = Instant::now();
             let slot = self.slot(target);
@@ -201,7 +201,7 @@ impl Connect for Connections {
         })
     }
 
-    fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()> {
+    fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()> {
         let slot = self.slot(target);
         Box::pin(async move { slot.lock().await.failed = None })
     }
@@ -231,12 +231,12 @@ impl Connect for Connections {
 }
 
 impl Connections {
-    fn slot(&self, target: &Target) -> Arc<AsyncMutex<State>> {
+    fn slot(&self, target: &SshTarget) -> Arc<AsyncMutex<State>> {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry(target.clone()).or_default())
     }
 
-    async fn connect(&self, target: &Target) -> Result<Node, Error> {
+    async fn connect(&self, target: &SshTarget) -> Result<Node, Error> {
         let mut stop = self.stop.subscribe();
         let stopped = || Error::Stopped { host: target.host.clone() };
         tokio::select! {
@@ -246,7 +246,7 @@ impl Connections {
         }
     }
 
-    async fn connect_with_retries(&self, target: &Target) -> Result<Node, Error> {
+    async fn connect_with_retries(&self, target: &SshTarget) -> Result<Node, Error> {
         let mut attempt = 1;
         loop {
             let started = Instant::now();
@@ -270,7 +270,7 @@ impl Connections {
         }
     }
 
-    async fn attempt(&self, target: &Target) -> Result<Node, Error> {
+    async fn attempt(&self, target: &SshTarget) -> Result<Node, Error> {
         let started = Instant::now();
         let timing = &target.profile.timing;
         if let Some(dial) = &self.dial {

@@ -7,7 +7,7 @@ use crate::{FirstUse, HostKey, Secret};
 
 /// A host and how to reach it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Target {
+pub struct SshTarget {
     /// Name or IP address, as the user wrote it.
     pub host: String,
     pub port: u16,
@@ -19,7 +19,7 @@ pub struct Target {
     pub profile: Arc<Profile>,
 }
 
-impl Target {
+impl SshTarget {
     /// The user that logs in.
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or(&self.profile.user)
@@ -147,7 +147,7 @@ pub struct Bastion {
     pub known_hosts: Vec<KnownHosts>,
     /// As in [`Profile::host_key_alias`].
     pub host_key_alias: Option<String>,
-    /// As in [`Target::host_key`].
+    /// As in [`SshTarget::host_key`].
     pub host_key: Option<HostKey>,
     /// The bastion before this one.
     pub bastion: Option<Box<Self>>,

@@ -21,7 +21,7 @@ use tokio::{
 use tracing::warn;
 
 use crate::{
-    Architecture, Node, Target,
+    Architecture, Node, SshTarget,
     proto::{ShareHelperRequest, SharedArchive},
 };
 
@@ -45,13 +45,13 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    pub(crate) fn add(&self, target: &Target, address: IpAddr) {
+    pub(crate) fn add(&self, target: &SshTarget, address: IpAddr) {
         let mut addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         addresses.insert((target.host.clone(), target.port), address);
     }
 
     /// The state of one connection attempt.
-    pub(crate) fn participant(&self, target: &Target) -> Participant<'_> {
+    pub(crate) fn participant(&self, target: &SshTarget) -> Participant<'_> {
         let addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         Participant {
             relay: self,
@@ -163,7 +163,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn waits_for_the_first_upload_of_its_architecture_for_a_limited_time() {
         let relay = Relay::default();
-        let target = Target {
+        let target = SshTarget {
             host: "a".to_owned(),
             port: 22,
             user: None,

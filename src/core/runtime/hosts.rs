@@ -10,7 +10,7 @@ use std::{
 use formats::name::NodeKey;
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
-    Client, Node, Target,
+    Client, Node, SshTarget,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
 use model::{Problem, Problems};
@@ -51,7 +51,7 @@ fn limit(call: &str) -> Duration {
 /// The hosts of one resource by node key.
 pub struct Hosts<Context> {
     context: Arc<Context>,
-    targets: BTreeMap<NodeKey, Target>,
+    targets: BTreeMap<NodeKey, SshTarget>,
     /// Nodes with `machine`, whose hosts may have been created seconds ago.
     managed: BTreeSet<NodeKey>,
     /// When each host's transient errors began.
@@ -79,7 +79,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     fn resolve(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-        route: impl Fn(&NodeConfig) -> Result<Target, Problem>,
+        route: impl Fn(&NodeConfig) -> Result<SshTarget, Problem>,
     ) -> Result<Self, Problems> {
         let mut diagnostics = Problems::new();
         let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
@@ -139,7 +139,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         self.targets.keys()
     }
 
-    pub fn target(&self, key: &NodeKey) -> &Target {
+    pub fn target(&self, key: &NodeKey) -> &SshTarget {
         &self.targets[key]
     }
 

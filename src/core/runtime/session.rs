@@ -8,7 +8,7 @@ use std::{
 };
 
 use aws_lc_rs::rand;
-use host::{Dial, HelperSource, Pool, Target};
+use host::{Dial, HelperSource, Pool, SshTarget};
 use model::Problem;
 use planning::config::node::NodeConfig;
 use tokio::sync::watch;
@@ -62,7 +62,7 @@ impl Session {
     }
 
     /// Resolves a node's SSH settings.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
         let target = self.logins.target(node)?;
         if self.relays_helper
             && let Ok(address) = node.address.as_ref().unwrap_or(&node.host).parse()

@@ -31,7 +31,7 @@ pub struct Desired {
     /// Where the installer is pushed.
     pub installer: Option<Installer>,
     /// The Proxmox storages. Each node appears in at most one target.
-    pub targets: Vec<Target>,
+    pub targets: Vec<StorageTarget>,
     /// Whether to replace a file that has the same name and different content.
     pub overwrite: bool,
     /// Whether to keep a node's previous image after it receives a new one.
@@ -75,7 +75,7 @@ pub struct Installer {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct StorageTarget {
     pub storage: String,
     /// In configuration order.
     pub nodes: Vec<String>,
@@ -226,7 +226,7 @@ impl Desired {
 
     /// Whether any destination needs the image to pass through this machine.
     pub(super) fn keeps_bytes(&self) -> bool {
-        let uploads = |target: &Target| target.transfer == Transfer::Upload;
+        let uploads = |target: &StorageTarget| target.transfer == Transfer::Upload;
         self.local_file.is_some() || self.artifact.is_some() || self.targets.iter().any(uploads)
     }
 }

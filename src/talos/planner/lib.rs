@@ -37,7 +37,7 @@ pub use config::{
     BuilderConfig, Common, Config, CopyConfig, Handle, InstallerConfig, OverlayConfig,
     ProxmoxConfig,
 };
-pub use desired::{Desired, Installer, Source, Tagged, Target, Transfer};
+pub use desired::{Desired, Installer, Source, StorageTarget, Tagged, Transfer};
 pub use extension::{Lookup, look_up};
 pub use file::{Bytes, ContentKind, Format, VolumeKey, volid};
 pub use findings::{MODIFIED_FILE, Wait, forget_unreachable};

@@ -247,7 +247,7 @@ impl Recorded {
             }
             Step::RemoveLocal { path } => self.local.retain(|local| local.path != *path),
             Step::RemoveFile { storage, node, volume, .. } => {
-                self.files.retain(|file| !file.is_at(storage, node, volume))
+                self.files.retain(|file| !file.is_at(storage, node, volume));
             }
         }
     }

@@ -33,7 +33,7 @@ pub use storage::permission::{Action, Missing};
 pub use storage::status::StorageStatus;
 pub use task::follow::Finished;
 pub use task::upid::Upid;
-pub use transfer::distribute::{Distribution, Outcome, Placed, Target, Transfer, distribute};
+pub use transfer::distribute::{Distribution, NodeStorage, Outcome, Placed, Transfer, distribute};
 pub use transfer::download::Download;
 pub use transfer::leftover::Leftover;
 pub use transfer::source::Source;

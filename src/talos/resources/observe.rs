@@ -7,7 +7,7 @@ use planning::fact::Fact;
 use registry::{Reference, Registries};
 use talos_planner::{
     self as planner_artifact, Absent, ContentKind, Desired, Observed, ObservedStorage, ObservedTag,
-    Query, Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
+    Query, Recorded, RecordedFile, Refused, Source, StorageTarget, Tagged, Transfer, listed,
 };
 
 use super::{
@@ -267,8 +267,9 @@ async fn missing_privileges(
     query: &Query,
     actual: &ObservedStorage,
 ) -> Option<String> {
-    let is_queried =
-        |target: &&Target| target.storage == query.storage && target.nodes.contains(&query.node);
+    let is_queried = |target: &&StorageTarget| {
+        target.storage == query.storage && target.nodes.contains(&query.node)
+    };
     let target = desired.targets.iter().find(is_queried)?;
     let volume = desired.volume();
     let recorded = before.recorded.file(&query.storage, &query.node, &volume);

@@ -35,7 +35,7 @@ mod members;
 use std::{fmt::Debug, time::Duration};
 
 use host::{
-    Node, NodeError, Pool, Target,
+    Node, NodeError, Pool, SshTarget,
     proto::{EtcdFact, EtcdQuery, Outcome, control_unit_request::Verb, failure::Kind},
 };
 use serde_json::{Value as Json, json};
@@ -56,7 +56,11 @@ const USER: &str = "etcd-k8s";
 const RECIPIENT: &str = "age10usckal2ulglp66epr4ur08fwwqwn07u3pwmzkdzyc7hs2la3ezsjprucr";
 
 /// The resources that the cases expect, by address, in Terraform's JSON syntax.
-pub(crate) fn resources(version: &str, hosts: &[Target], s3: &Json) -> [(&'static str, Json); 4] {
+pub(crate) fn resources(
+    version: &str,
+    hosts: &[SshTarget],
+    s3: &Json,
+) -> [(&'static str, Json); 4] {
     let nodes = |count: usize| {
         (1..=count)
             .map(|number| (number.to_string(), json!({ "host": hosts[number - 1].host })))
@@ -104,7 +108,7 @@ pub(crate) fn compare(transcript: &str) {
 /// Real or modelled hosts with the [`resources`].
 pub(crate) struct Site<'a> {
     pub(crate) pool: Pool,
-    pub(crate) hosts: Vec<Target>,
+    pub(crate) hosts: Vec<SshTarget>,
     pub(crate) version: &'a str,
     /// The URL of the bucket.
     pub(crate) bucket: String,

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use host::{Dial, Error, HostKey, HostKeyError, Target, Wire};
+use host::{Dial, Error, HostKey, HostKeyError, SshTarget, Wire};
 use node::proto::node_server::NodeServer;
 use tonic::transport::Server;
 
@@ -31,7 +31,7 @@ impl Network {
     }
 }
 
-fn timeout_error(target: &Target) -> Error {
+fn timeout_error(target: &SshTarget) -> Error {
     Error::Timeout {
         host: target.host.clone(),
         port: target.port,
@@ -40,7 +40,7 @@ fn timeout_error(target: &Target) -> Error {
     }
 }
 
-fn verify_host_key(target: &Target, presented: String) -> Result<(), Arc<HostKeyError>> {
+fn verify_host_key(target: &SshTarget, presented: String) -> Result<(), Arc<HostKeyError>> {
     match &target.host_key {
         Some(HostKey::Fingerprint(pinned)) if *pinned != presented => {
             Err(Arc::new(HostKeyError::NotPinned {
@@ -56,7 +56,7 @@ fn verify_host_key(target: &Target, presented: String) -> Result<(), Arc<HostKey
 }
 
 impl Dial for Network {
-    fn dial(&self, target: &Target) -> Result<Wire, Error> {
+    fn dial(&self, target: &SshTarget) -> Result<Wire, Error> {
         let world = locked(&self.world);
         let authority =
             Authority::ISSUERS.into_iter().find(|ca| ca.hosts().contains(&target.host.as_str()));

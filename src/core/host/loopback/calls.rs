@@ -6,7 +6,7 @@ use aws_lc_rs::digest;
 use tokio::io::AsyncReadExt;
 
 use crate::{
-    Node, NodeError, NodeErrorKind, Target,
+    Node, NodeError, NodeErrorKind, SshTarget,
     loopback::{TIMEOUT, observe, pool, proxy::Proxy, sshd::Sshd, target, target_with},
     proto,
 };
@@ -18,7 +18,7 @@ async fn unanswered(node: Node) -> NodeError {
     answer.expect_err("the sample never answers")
 }
 
-fn through(sshd: &Sshd, proxy: &Proxy) -> Target {
+fn through(sshd: &Sshd, proxy: &Proxy) -> SshTarget {
     let mut target = target_with(sshd, |profile| {
         profile.timing.connect = Duration::from_secs(5);
         profile.timing.keepalive_interval = Duration::from_millis(200);

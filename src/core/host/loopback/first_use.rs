@@ -1,7 +1,7 @@
 //! Trust on first use and host key aliases.
 
 use crate::{
-    Error, FirstUse, HostKeyError, KnownHosts, Target,
+    Error, FirstUse, HostKeyError, KnownHosts, SshTarget,
     loopback::{
         pool,
         sshd::{Sshd, keygen},
@@ -9,14 +9,14 @@ use crate::{
     },
 };
 
-fn trusting(sshd: &Sshd, first_use: &FirstUse, text: String) -> Target {
+fn trusting(sshd: &Sshd, first_use: &FirstUse, text: String) -> SshTarget {
     target_with(sshd, |profile| {
         profile.first_use = Some(first_use.clone());
         profile.known_hosts = vec![KnownHosts::Text { name: "known_hosts".to_owned(), text }];
     })
 }
 
-async fn rejection(sshd: &Sshd, target: &Target) -> HostKeyError {
+async fn rejection(sshd: &Sshd, target: &SshTarget) -> HostKeyError {
     match pool(sshd).node(target).await {
         Err(Error::HostKey(error)) => (*error).clone(),
         other => panic!("{other:?}"),

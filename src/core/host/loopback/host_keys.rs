@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use crate::{
-    Error, HostKey, HostKeyError, KnownHosts, Target,
+    Error, HostKey, HostKeyError, KnownHosts, SshTarget,
     loopback::{
         observe, pool,
         sshd::{KINDS, Sshd, keygen, run},
@@ -11,13 +11,13 @@ use crate::{
     },
 };
 
-fn knowing(sshd: &Sshd, text: String) -> Target {
+fn knowing(sshd: &Sshd, text: String) -> SshTarget {
     target_with(sshd, |profile| {
         profile.known_hosts = vec![KnownHosts::Text { name: "known_hosts".into(), text }];
     })
 }
 
-async fn refused(sshd: &Sshd, target: &Target) -> Arc<HostKeyError> {
+async fn refused(sshd: &Sshd, target: &SshTarget) -> Arc<HostKeyError> {
     let error = pool(sshd).node(target).await.expect_err("a refused host key");
     assert!(!error.is_transient() && !error.is_unreachable(), "{error:?}");
     let Error::HostKey(error) = error else { panic!("{error:?}") };

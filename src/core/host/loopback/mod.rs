@@ -22,7 +22,7 @@ use std::{
 };
 
 use crate::{
-    HelperSource, Identity, KnownHosts, Pool, Profile, Target, loopback::sshd::Sshd, proto,
+    HelperSource, Identity, KnownHosts, Pool, Profile, SshTarget, loopback::sshd::Sshd, proto,
 };
 
 /// Longest wait for anything on loopback.
@@ -59,10 +59,10 @@ fn profile(sshd: &Sshd) -> Profile {
     profile
 }
 
-fn target_with(sshd: &Sshd, change: impl FnOnce(&mut Profile)) -> Target {
+fn target_with(sshd: &Sshd, change: impl FnOnce(&mut Profile)) -> SshTarget {
     let mut profile = profile(sshd);
     change(&mut profile);
-    Target {
+    SshTarget {
         host: "127.0.0.1".to_owned(),
         port: sshd.port(),
         user: None,
@@ -71,7 +71,7 @@ fn target_with(sshd: &Sshd, change: impl FnOnce(&mut Profile)) -> Target {
     }
 }
 
-fn target(sshd: &Sshd) -> Target {
+fn target(sshd: &Sshd) -> SshTarget {
     target_with(sshd, |_| {})
 }
 

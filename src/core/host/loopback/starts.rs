@@ -6,11 +6,11 @@ use std::{fs, os::unix::fs::symlink, path::Path, time::Duration};
 use futures::future::join_all;
 
 use crate::{
-    Architecture, Error, Helper, HelperSource, Pool, Refusal, Secret, Target,
+    Architecture, Error, Helper, HelperSource, Pool, Refusal, Secret, SshTarget,
     loopback::{observe, pool, proxy::Proxy, sshd::Sshd, target, target_with, wait_until},
 };
 
-async fn refusal(pool: &Pool, target: &Target) -> (Refusal, String) {
+async fn refusal(pool: &Pool, target: &SshTarget) -> (Refusal, String) {
     let error = pool.node(target).await.expect_err("a refusal");
     let Error::Start { refusal, output, .. } = error else { panic!("{error:?}") };
     (refusal, output)

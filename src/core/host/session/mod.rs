@@ -26,7 +26,7 @@ use dial::dial;
 use peer::Peer;
 
 use crate::{
-    Error, FirstUse, HostKey, Identity, Target, Timing,
+    Error, FirstUse, HostKey, Identity, SshTarget, Timing,
     error::{HostKeyError, LOGGING_IN},
     known_hosts::{self, KnownKeys},
     profile::{self, Bastion},
@@ -62,7 +62,7 @@ struct Hop<'a> {
 
 impl Session {
     /// Connects to the target, through its bastions.
-    pub(crate) async fn open(target: &Target, resolver: &Resolver) -> Result<Self, Error> {
+    pub(crate) async fn open(target: &SshTarget, resolver: &Resolver) -> Result<Self, Error> {
         let profile = &target.profile;
         let hop = Hop {
             host: &target.host,

@@ -16,7 +16,7 @@ use std::{
 
 use host::{
     Architecture, Error, Helper, HelperSource, Identity, KnownHosts, Node, Pool, Profile, Refusal,
-    Secret, Target, proto,
+    Secret, SshTarget, proto,
 };
 use lab::{Access, Home, HostSpec, Lab, Release, Spec};
 
@@ -51,7 +51,7 @@ fn ops() -> Access {
 }
 
 /// The target for a lab host, modified by `change`.
-fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> Target {
+fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> SshTarget {
     let mut profile = Profile::new(host.user());
     profile.identities.push(Identity::KeyFile {
         path: host.private_key_file(),
@@ -64,7 +64,7 @@ fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> Target {
         Secret::new(password.trim_end().to_owned())
     });
     change(&mut profile);
-    Target {
+    SshTarget {
         host: host.address().to_string(),
         port: 22,
         user: None,
@@ -78,7 +78,7 @@ fn down(lab: Lab) {
     lab.down().expect("the lab goes down");
 }
 
-fn plain(host: &lab::Host) -> Target {
+fn plain(host: &lab::Host) -> SshTarget {
     target(host, |_| {})
 }
 
@@ -99,7 +99,7 @@ fn root(host: &lab::Host, script: &str) -> String {
 }
 
 /// The refusal with which the launch fails. Also checks the properties that all refusals share.
-async fn refusal(target: &Target, helpers: HelperSource) -> Refusal {
+async fn refusal(target: &SshTarget, helpers: HelperSource) -> Refusal {
     let error = Pool::new(helpers, "the tests of host").node(target).await.expect_err("a refusal");
     let Error::Start { host, refusal, .. } = &error else { panic!("{error:?}") };
     assert_eq!(*host, target.host);

@@ -13,7 +13,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use host::{FirstUse, Target};
+use host::{FirstUse, SshTarget};
 use model::{Problem, Problems};
 use planning::config::node::NodeConfig;
 
@@ -53,7 +53,7 @@ impl Logins {
     }
 
     /// How to reach a node. A problem points at an attribute of the node.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.first_use(node);
         Ok(target)
@@ -61,7 +61,7 @@ impl Logins {
 
     /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on
     /// first use.
-    pub fn known_target(&self, node: &NodeConfig) -> Result<Target, Problem> {
+    pub fn known_target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
         Ok(target)

@@ -7,7 +7,7 @@ mod export;
 
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
-use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, Target};
+use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, SshTarget};
 use model::{Attr, AttributeName, Path, Problem, Problems};
 use planning::config::{duration::milliseconds, node::NodeConfig};
 
@@ -130,7 +130,7 @@ impl Settings {
     }
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
         let bad = |member: AttributeName, why: String| Problem::refusal(why, "").at(member);
         let port =
             node.port.map(parse_port).transpose().map_err(|why| bad(NodeConfig::PORT, why))?;
@@ -157,7 +157,7 @@ impl Settings {
         if let Some(limit) = self.connect_timeout.or(config.connect_timeout) {
             profile.timing.connect = limit;
         }
-        Ok(Target {
+        Ok(SshTarget {
             host: config.host_name,
             port: config.port,
             user: None,

@@ -24,7 +24,7 @@ pub struct Deleted {
 }
 
 /// An object, or one version of it.
-struct Target {
+struct Object {
     path: String,
     version: Option<String>,
 }
@@ -97,10 +97,10 @@ impl Bucket {
         hidden.retain(|path| !current.contains_key(path));
         let visible = select(&current.into_values().collect::<Vec<_>>());
         let selected: BTreeSet<String> = visible.into_iter().chain(hidden).collect();
-        let targets: Vec<Target> = versions
+        let targets: Vec<Object> = versions
             .into_iter()
             .filter(|version| selected.contains(&version.file.path))
-            .map(|version| Target {
+            .map(|version| Object {
                 path: format!("{folder}{}", version.file.path),
                 version: version.id,
             })
@@ -155,7 +155,7 @@ impl Bucket {
     }
 
     /// Returns whether the store reported a delete marker.
-    async fn delete_targets(&self, targets: &[Target]) -> Result<bool, Error> {
+    async fn delete_targets(&self, targets: &[Object]) -> Result<bool, Error> {
         let mut has_markers = false;
         for batch in targets.chunks(BATCH) {
             match Box::pin(self.delete_batch(batch)).await {
@@ -171,7 +171,7 @@ impl Bucket {
         Ok(has_markers)
     }
 
-    async fn delete_batch(&self, batch: &[Target]) -> Result<bool, Error> {
+    async fn delete_batch(&self, batch: &[Object]) -> Result<bool, Error> {
         let objects = batch.iter().map(|target| {
             let object = ObjectIdentifier::builder().key(&target.path);
             object.set_version_id(target.version.clone()).build()
@@ -202,7 +202,7 @@ impl Bucket {
         Ok(markers.any(|marker| marker == Some(true)))
     }
 
-    async fn delete_one(&self, Target { path, version }: &Target) -> Result<bool, Error> {
+    async fn delete_one(&self, Object { path, version }: &Object) -> Result<bool, Error> {
         let call = self.client.delete_object().bucket(&self.name).key(path);
         let answer = call.set_version_id(version.clone()).send().await;
         match answer.map_err(|error| self.failed("deleting", path, &error)) {
@@ -213,7 +213,7 @@ impl Bucket {
     }
 }
 
-fn objects(paths: &[String]) -> Vec<Target> {
-    let object = |path: &String| Target { path: path.clone(), version: None };
+fn objects(paths: &[String]) -> Vec<Object> {
+    let object = |path: &String| Object { path: path.clone(), version: None };
     paths.iter().map(object).collect()
 }

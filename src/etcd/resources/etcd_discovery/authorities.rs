@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use host::{
-    Target,
+    SshTarget,
     proto::{CaQuery, CertificateQuery, ObserveRequest},
 };
 use model::Model as _;
@@ -46,7 +46,7 @@ impl Authorities {
     /// Reads the CAs that `units` run on a host, and the certificates of its members.
     pub(super) async fn inspect(
         access: &HostAccess,
-        target: &Target,
+        target: &SshTarget,
         units: Vec<String>,
         members: &[(String, UnmanagedMember)],
     ) -> Self {
@@ -193,7 +193,11 @@ impl Adoption<'_> {
     }
 }
 
-async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<Vec<UnmanagedCa>> {
+async fn cas(
+    access: &HostAccess,
+    target: &SshTarget,
+    units: &[String],
+) -> Option<Vec<UnmanagedCa>> {
     // systemd has no facts about a template, and would fail the whole request.
     let units: Vec<String> = units.iter().filter(|unit| !unit.contains("@.")).cloned().collect();
     if units.is_empty() {
@@ -218,7 +222,7 @@ async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<V
 
 async fn certificates(
     access: &HostAccess,
-    target: &Target,
+    target: &SshTarget,
     member: &UnmanagedMember,
 ) -> Option<Certificates> {
     let client_url = member.client_url()?.to_owned();

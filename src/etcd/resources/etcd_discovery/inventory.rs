@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use futures::future::join_all;
 use host::{
-    Target,
+    SshTarget,
     proto::{EtcdQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
@@ -183,7 +183,11 @@ fn managed_units(host: &ObserveResponse) -> BTreeSet<String> {
 }
 
 /// Queries a member from its own host, with the first client certificate that it accepts.
-async fn query(access: &HostAccess, target: &Target, member: &UnmanagedMember) -> Option<EtcdFact> {
+async fn query(
+    access: &HostAccess,
+    target: &SshTarget,
+    member: &UnmanagedMember,
+) -> Option<EtcdFact> {
     let endpoint = member.client_url().filter(|_| member.tls.is_some())?;
     let observe = |request| access.observe(target, request);
     let answer = credentials::query(observe, endpoint, member.credentials()).await;
@@ -192,7 +196,7 @@ async fn query(access: &HostAccess, target: &Target, member: &UnmanagedMember) -
 
 async fn query_peer_url(
     access: &HostAccess,
-    target: &Target,
+    target: &SshTarget,
     member: &UnmanagedMember,
 ) -> Option<EtcdFact> {
     let [endpoint, certificate_path, key_path] = member.peer_access()?.map(str::to_owned);

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use host::{
-    Pool, Target,
+    Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
 };
 use model::Problem;
@@ -24,12 +24,12 @@ use crate::context::Context;
 const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Resolves the SSH settings of a node.
-type Route = dyn Fn(&NodeConfig) -> Result<Target, Problem> + Send + Sync;
+type Route = dyn Fn(&NodeConfig) -> Result<SshTarget, Problem> + Send + Sync;
 
 /// The response of a host, or the reason why it is unreachable.
 pub(super) type HostResult = Result<ObserveResponse, String>;
 
-pub(super) type HostResults = HashMap<Target, HostResult>;
+pub(super) type HostResults = HashMap<SshTarget, HostResult>;
 
 /// Connections to hosts, with the SSH settings of either the provider block or the CLI.
 pub(crate) struct HostAccess {
@@ -65,7 +65,7 @@ impl HostAccess {
         &self,
         node: &NodeConfig,
         results: &HostResults,
-    ) -> Result<Target, String> {
+    ) -> Result<SshTarget, String> {
         let target = (self.route)(node).map_err(|bad| bad.cause)?;
         match results.get(&target) {
             Some(Err(reason)) => Err(reason.clone()),
@@ -79,7 +79,8 @@ impl HostAccess {
         nodes: impl Iterator<Item = &'a NodeConfig>,
         request: &ObserveRequest,
     ) -> HostResults {
-        let targets: HashSet<Target> = nodes.filter_map(|node| (self.route)(node).ok()).collect();
+        let targets: HashSet<SshTarget> =
+            nodes.filter_map(|node| (self.route)(node).ok()).collect();
         let calls = targets.into_iter().map(|target| async move {
             let result = self.observe(&target, request.clone()).await;
             (target, result)
@@ -87,7 +88,7 @@ impl HostAccess {
         join_all(calls).await.into_iter().collect()
     }
 
-    pub(crate) async fn observe(&self, target: &Target, request: ObserveRequest) -> HostResult {
+    pub(crate) async fn observe(&self, target: &SshTarget, request: ObserveRequest) -> HostResult {
         let call = async {
             let node = self.pool.node(target).await;
             let node = node.map_err(|error| connection_failure(&error))?;

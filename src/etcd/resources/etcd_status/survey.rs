@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures::future::join_all;
 use host::{
-    Target,
+    SshTarget,
     proto::{ObserveRequest, OwnerFact},
 };
 use planner::{
@@ -168,7 +168,7 @@ async fn observe(
     depth: Depth,
 ) -> Vec<Observed> {
     let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
-    let mut parts: HashMap<Target, Vec<Part>> = HashMap::new();
+    let mut parts: HashMap<SshTarget, Vec<Part>> = HashMap::new();
     for (index, resource) in resources.iter().enumerate() {
         for (key, node) in &resource.nodes {
             let Ok(key) = NodeKey::parse(key) else {

@@ -7,7 +7,7 @@ use planning::fact::Fact;
 use super::{Finding, other_build, problem};
 use crate::{
     config::{Common, ProxmoxConfig},
-    desired::{Desired, Target, Transfer},
+    desired::{Desired, StorageTarget, Transfer},
     file::Bytes,
     observed::{Absent, Observed, ObservedStorage},
     recorded::RecordedFile,
@@ -19,7 +19,7 @@ pub(super) fn files(
     desired: &Desired,
     observed: &Observed,
     index: usize,
-    target: &Target,
+    target: &StorageTarget,
     found: &mut Vec<Finding>,
 ) {
     let facts = |node: &String| observed.storage(&target.storage, node);
@@ -93,7 +93,7 @@ pub(super) fn files(
 fn from_record(
     desired: &Desired,
     observed: &Observed,
-    target: &Target,
+    target: &StorageTarget,
     mut unobserved: Vec<String>,
     place: impl Fn(Vec<String>) -> FilePlace,
 ) -> Option<Finding> {
@@ -131,7 +131,7 @@ impl<'a> Unreachable<'a> {
         nodes.push(node.to_owned());
     }
 
-    fn findings(self, index: usize, target: &Target) -> Vec<Finding> {
+    fn findings(self, index: usize, target: &StorageTarget) -> Vec<Finding> {
         let groups = self.0.into_iter().map(|((has_image, reason), nodes)| {
             let (storage, nodes) = (&target.storage, listed(&nodes));
             let sentence = format!("storage {storage} on {nodes} is unreachable: {reason}");
@@ -145,7 +145,7 @@ impl<'a> Unreachable<'a> {
     }
 }
 
-fn missing_privilege(index: usize, target: &Target, missing_privileges: &str) -> Finding {
+fn missing_privilege(index: usize, target: &StorageTarget, missing_privileges: &str) -> Finding {
     let storage = &target.storage;
     Finding::error(
         ProxmoxConfig::path(index, ProxmoxConfig::STORAGE),
@@ -159,7 +159,7 @@ fn missing_privilege(index: usize, target: &Target, missing_privileges: &str) ->
     )
 }
 
-fn not_found(index: usize, target: &Target, node: &str, absent: Absent) -> Finding {
+fn not_found(index: usize, target: &StorageTarget, node: &str, absent: Absent) -> Finding {
     let storage = &target.storage;
     match absent {
         Absent::Storage => Finding::error(
@@ -197,14 +197,14 @@ fn recorded<'a>(
     observed.recorded.file(storage, node, &desired.volume())
 }
 
-fn transfer(target: &Target, place: FilePlace, replaces: bool) -> Step {
+fn transfer(target: &StorageTarget, place: FilePlace, replaces: bool) -> Step {
     match target.transfer {
         Transfer::Upload => Step::Upload { place, replaces },
         Transfer::Download => Step::DownloadByNode { place, replaces },
     }
 }
 
-fn name_conflict(desired: &Desired, target: &Target, node: &str) -> Finding {
+fn name_conflict(desired: &Desired, target: &StorageTarget, node: &str) -> Finding {
     Finding::error(
         Common::FILE_NAME,
         "File name already in use",
@@ -223,7 +223,7 @@ fn file(
     desired: &Desired,
     observed: &Observed,
     index: usize,
-    target: &Target,
+    target: &StorageTarget,
     place: &FilePlace,
     actual: &ObservedStorage,
 ) -> Option<Finding> {
@@ -284,7 +284,7 @@ fn adopt_interrupted(known: Option<&Bytes>, place: &FilePlace, size: u64) -> Opt
 fn unmanaged(
     desired: &Desired,
     observed: &Observed,
-    target: &Target,
+    target: &StorageTarget,
     place: &FilePlace,
     size: u64,
 ) -> Finding {
@@ -321,7 +321,7 @@ const DISKS_ONLY: [&str; 7] = ["iscsi", "iscsidirect", "lvm", "lvmthin", "rbd", 
 fn check_writable(
     desired: &Desired,
     observed: &Observed,
-    (index, target): (usize, &Target),
+    (index, target): (usize, &StorageTarget),
     place: &FilePlace,
     actual: &ObservedStorage,
 ) -> Option<Finding> {

@@ -7,7 +7,7 @@ use planning::config::suggestion::nearest;
 
 use crate::{
     config::{Common, Config, InstallerConfig, ProxmoxConfig},
-    desired::{Desired, Installer, Source, Tagged, Target, Transfer},
+    desired::{Desired, Installer, Source, StorageTarget, Tagged, Transfer},
     file::{self, Format},
     platform::{PLATFORMS, Platform},
     reference::{self, Variant},
@@ -72,10 +72,10 @@ pub(super) fn installer(
 pub(super) fn targets(
     blocks: &List<ProxmoxConfig>,
     problems: &mut Problems,
-) -> Option<Vec<Target>> {
+) -> Option<Vec<StorageTarget>> {
     let before = problems.0.len();
     let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
-    let mut targets: Vec<Target> = Vec::new();
+    let mut targets: Vec<StorageTarget> = Vec::new();
     for (index, config) in blocks.elements().enumerate() {
         let at = |name| ProxmoxConfig::path(index, name);
         let storage = config.storage.or_default();
@@ -131,7 +131,7 @@ pub(super) fn targets(
                 Transfer::Upload
             }
         };
-        targets.push(Target { storage, nodes: config.nodes.to_vec(), transfer });
+        targets.push(StorageTarget { storage, nodes: config.nodes.to_vec(), transfer });
     }
     let is_new = |problem: &model::Problem| problem.is_error();
     (!problems.0[before..].iter().any(is_new)).then_some(targets)

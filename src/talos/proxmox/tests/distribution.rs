@@ -1,6 +1,8 @@
 //! One file to several storages.
 
-use proxmox::{ContentKind, Distribution, Kind, Outcome as Placing, Target, Transfer, distribute};
+use proxmox::{
+    ContentKind, Distribution, Kind, NodeStorage, Outcome as Placing, Transfer, distribute,
+};
 use proxmox_server::{Effect, Fault, Files};
 
 use crate::support::{
@@ -11,7 +13,10 @@ fn distribution(targets: &[(&str, &str)], transfer: Transfer) -> Distribution {
     Distribution {
         targets: targets
             .iter()
-            .map(|&(node, storage)| Target { node: node.to_owned(), storage: storage.to_owned() })
+            .map(|&(node, storage)| NodeStorage {
+                node: node.to_owned(),
+                storage: storage.to_owned(),
+            })
             .collect(),
         content: ContentKind::Iso,
         file_name: "x.iso".to_owned(),

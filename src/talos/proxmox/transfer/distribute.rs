@@ -11,7 +11,7 @@ use crate::{Client, ContentKind, Download, Error, Kind, Source, Upload, Volume, 
 
 /// A storage on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Target {
+pub struct NodeStorage {
     pub node: String,
     pub storage: String,
 }
@@ -34,7 +34,7 @@ pub enum Transfer {
 /// A file to transfer to several targets.
 #[derive(Clone, Debug)]
 pub struct Distribution {
-    pub targets: Vec<Target>,
+    pub targets: Vec<NodeStorage>,
     pub content: ContentKind,
     pub file_name: String,
     pub transfer: Transfer,
@@ -48,7 +48,7 @@ pub struct Distribution {
 /// The result for one target.
 #[derive(Debug)]
 pub struct Outcome {
-    pub target: Target,
+    pub target: NodeStorage,
     pub result: Result<Placed, Error>,
 }
 
@@ -74,7 +74,7 @@ pub async fn distribute(
     });
     // Group the nodes of each shared storage. Nodes with their own endpoint are tried first.
     let mut shared: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut unshared: Vec<Target> = Vec::new();
+    let mut unshared: Vec<NodeStorage> = Vec::new();
     let mut outcomes: Vec<Outcome> = Vec::new();
     for (target, status) in join_all(statuses).await {
         match status {
@@ -112,14 +112,14 @@ async fn group(
     watch: Option<Watch>,
 ) -> Vec<Outcome> {
     let outcome = |node: &str, result| Outcome {
-        target: Target { node: node.to_owned(), storage: storage.to_owned() },
+        target: NodeStorage { node: node.to_owned(), storage: storage.to_owned() },
         result,
     };
     let mut outcomes = Vec::new();
     let mut nodes = nodes.into_iter();
     let mut through = None;
     while let Some(node) = nodes.next() {
-        let target = Target { node: node.clone(), storage: storage.to_owned() };
+        let target = NodeStorage { node: node.clone(), storage: storage.to_owned() };
         let result = send(client, distribution, &target, watch.clone()).await;
         match &result {
             Ok(placed) => through = Some(placed.clone()),
@@ -166,10 +166,10 @@ fn is_node_specific(error: &Error) -> bool {
 async fn send(
     client: &Client,
     distribution: &Distribution,
-    target: &Target,
+    target: &NodeStorage,
     watch: Option<Watch>,
 ) -> Result<Placed, Error> {
-    let Target { node, storage } = target.clone();
+    let NodeStorage { node, storage } = target.clone();
     let through = node.clone();
     let Distribution { content, file_name, deadline, .. } = distribution.clone();
     let volume = match &distribution.transfer {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use model::Problem;
-use proxmox::{Distribution, Target, Transfer, Watch};
+use proxmox::{Distribution, NodeStorage, Transfer, Watch};
 use runtime::{mutex::held, progress::Progress};
 use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 
@@ -66,7 +66,7 @@ impl ArtifactWork<'_> {
         let targets = place
             .nodes
             .iter()
-            .map(|node| Target { node: node.clone(), storage: place.storage.clone() });
+            .map(|node| NodeStorage { node: node.clone(), storage: place.storage.clone() });
         let distribution = Distribution {
             targets: targets.collect(),
             content: proxmox_content(self.desired.content_kind()),

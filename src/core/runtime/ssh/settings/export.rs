@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use host::{Identity, KnownHosts, Target};
+use host::{Identity, KnownHosts, SshTarget};
 use model::{Attr, Problem};
 use planning::config::node::NodeConfig;
 
@@ -29,7 +29,7 @@ impl Settings {
     }
 }
 
-fn explicit_settings(target: &Target) -> Connection {
+fn explicit_settings(target: &SshTarget) -> Connection {
     let login = |identities, known_hosts, user: &str, port: u16| LoginConfig {
         user: user.into(),
         port: (port != 22).then(|| i64::from(port)).into(),

@@ -12,7 +12,7 @@ fn read(block: &Connection) -> (Settings, Vec<String>) {
     (settings, diagnostics.iter().map(|found| found.summary.clone()).collect())
 }
 
-fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<Target, Problem> {
+fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<SshTarget, Problem> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), config).expect("a writable file");
     let block =
@@ -20,7 +20,7 @@ fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<Target
     read(&block).0.target(node)
 }
 
-fn chain(target: &Target) -> Vec<String> {
+fn chain(target: &SshTarget) -> Vec<String> {
     let hops = std::iter::successors(target.profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
     let mut hops: Vec<_> =
         hops.map(|hop| format!("{}@{}:{}", hop.user, hop.host, hop.port)).collect();
@@ -28,7 +28,7 @@ fn chain(target: &Target) -> Vec<String> {
     hops
 }
 
-fn first_key(target: &Target) -> String {
+fn first_key(target: &SshTarget) -> String {
     match target.profile.identities.first() {
         Some(Identity::KeyFile { path, .. }) => path.display().to_string(),
         other => format!("{other:?}"),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
 use host::{
-    Target,
+    SshTarget,
     proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
 };
 use model::{Problem, Problems};
@@ -59,7 +59,7 @@ pub(super) async fn wait(
     diagnostics
 }
 
-async fn until_ready(context: &Context, target: &Target, last_reason: &mut String) {
+async fn until_ready(context: &Context, target: &SshTarget, last_reason: &mut String) {
     let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
     let mut has_waited = false;
     loop {
@@ -78,7 +78,7 @@ async fn until_ready(context: &Context, target: &Target, last_reason: &mut Strin
 }
 
 /// Why the host is not ready; `None` if it is, or if waiting cannot help.
-async fn check(context: &Context, target: &Target, is_booting: bool) -> Option<String> {
+async fn check(context: &Context, target: &SshTarget, is_booting: bool) -> Option<String> {
     let node = match context.pool.retry(target).await {
         Ok(node) => node,
         Err(error) => return error.may_be_booting().then(|| chain(&error)),
