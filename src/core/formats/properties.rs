@@ -7,7 +7,7 @@ use property::{Generator, check, check_mutations};
 use crate::{
     backup::{
         BackupName, Manifest,
-        delta::{Entry, Kind, Target, Timeline},
+        delta::{Entry, Kind, RecoveryTarget, Timeline},
         etcd_ansible::FileName,
     },
     member,
@@ -124,7 +124,7 @@ fn delta_names_round_trip() {
 fn a_recovery_target_is_split_off_or_left_in_place() {
     let samples = ["s3://a@b/c.db.age@1290", "/a.db.age@latest"];
     check_mutations(1000, &samples, |from| {
-        let (snapshot, target) = Target::split(from);
+        let (snapshot, target) = RecoveryTarget::split(from);
         let expected = from.rsplit_once('@').filter(|_| target.is_some());
         assert_eq!(snapshot, expected.map_or(from, |(before, _)| before));
         target.is_some()
@@ -135,9 +135,9 @@ fn a_recovery_target_is_split_off_or_left_in_place() {
 fn a_printed_time_is_the_same_instant_for_every_reader() {
     check(500, instant_s, |at_s| {
         let printed = rfc3339(at_s * 1000 + 999);
-        assert_eq!(Target::time(&printed), Some(Target::Time(at_s)));
+        assert_eq!(RecoveryTarget::time(&printed), Some(RecoveryTarget::Time(at_s)));
         let shifted = printed.replace('Z', ".5+02:00");
-        assert_eq!(Target::time(&shifted), Some(Target::Time(at_s - 7200)));
+        assert_eq!(RecoveryTarget::time(&shifted), Some(RecoveryTarget::Time(at_s - 7200)));
 
         let local = printed.replace('T', "_").replace('Z', "");
         let earlier = FileName::parse(&format!("k8s-{local}-snapshot.db"));

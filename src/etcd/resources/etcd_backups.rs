@@ -4,10 +4,7 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use model::{Attr, List, Model, Problem, Problems, Schema};
 use planner::{
-    backup::{
-        BackupName, Manifest, Rehearsed, S3Place, complete, delta::Window, etcd_ansible, folder,
-        rehearsed,
-    },
+    backup::{BackupName, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible, folder},
     config::descriptions::AWS_CREDENTIALS,
     name::Name,
     timestamp::rfc3339,
@@ -158,9 +155,7 @@ async fn find(config: &Config) -> Result<Config, Problem> {
         Some(_) => catalogue.windows().iter().rev().map(recovery_window).collect(),
         None => Attr::Null,
     };
-    let files = catalogue.files;
-    let completed = complete(&files);
-    let rehearsed = rehearsed(&files);
+    let (completed, rehearsed) = (catalogue.backups(), catalogue.restore_tests());
     let described =
         completed.iter().take(MAX_MANIFESTS).map(|(name, _)| describe(&bucket, &folder, name));
     let described = join_all(described).await;
@@ -185,7 +180,7 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     });
     let taken = completed.iter().map(|(name, _)| name.taken_s);
     let mut backups: Vec<(i64, Backup)> = taken.zip(backups).collect();
-    let inherited = etcd_ansible::backups(&files);
+    let inherited = etcd_ansible::backups(&catalogue.files);
     let newest = match inherited.iter().find(|backup| !backup.is_offline) {
         Some(backup) if backups.first().is_none_or(|(own_s, _)| backup.taken_s > *own_s) => {
             Some(Details {

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use formats::backup::{BackupName, CLAIMS, Job, complete};
+use formats::backup::{BackupName, CLAIMS, Catalogue, Job};
 use store::{Bucket, Created, Error};
 use tokio::time::{Instant, sleep};
 
@@ -79,10 +79,9 @@ async fn claim(
                 ..file
             })
             .collect();
-        let backups = complete(&files).into_iter().map(|(name, _)| name);
-        Ok(backups
-            .filter(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
-            .find(|name| name.taken_s >= minute_s))
+        let newest =
+            Catalogue::new(files, None).newest(&job.cluster_id, job.name.as_str()).cloned();
+        Ok(newest.filter(|name| name.taken_s >= minute_s))
     };
     let mut round = 1;
     loop {

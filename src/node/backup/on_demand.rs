@@ -1,7 +1,7 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{Catalogue, Rehearsed, complete, rehearsed},
+    backup::{Catalogue, Rehearsed},
     name::Name,
 };
 use tokio::runtime::Handle;
@@ -64,7 +64,7 @@ pub(crate) async fn list(
         Failed::new(Kind::NotFound, "", message)
     })?;
     let catalogue = catalogue.map_err(store_failure)?;
-    let (mut backups, tests) = (complete(&catalogue.files), rehearsed(&catalogue.files));
+    let (mut backups, tests) = (catalogue.backups().to_vec(), catalogue.restore_tests());
     backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
     let windows = catalogue.windows().into_iter().rev().take(request.limit as usize);
     let windows = windows.map(|window| RecoveryWindow {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use formats::backup::{
-    BackupName, Job, Listed, Secrets, complete,
+    BackupName, Catalogue, Job, Listed, Secrets,
     delta::{self, expiry},
     expired, folder,
 };
@@ -59,9 +59,8 @@ async fn deltas(
     let oldest_s = clock::now_ms() / 1000 - i64::from(settings.days) * 86_400;
     let (series, delta_folder) = (delta::series(chain::owner(job)), chain::folder(job));
     let decide = |deltas: &[Listed], snapshots: &[Listed]| {
-        let snapshots: BTreeSet<BackupName> =
-            complete(snapshots).into_iter().map(|(name, _)| name).collect();
-        expiry(&chain::in_series(job, deltas), chain::owner(job), &snapshots, oldest_s)
+        let catalogue = Catalogue::new(snapshots.to_vec(), None);
+        expiry(&chain::in_series(job, deltas), chain::owner(job), catalogue.snapshots(), oldest_s)
     };
     let snapshots = bucket.list(folder).await?;
     let mut found = decide(&bucket.list(&delta_folder).await?, &snapshots);

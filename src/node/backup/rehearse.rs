@@ -14,7 +14,7 @@ use std::{
 
 use formats::{
     backup::{
-        BackupName, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets, complete,
+        BackupName, Catalogue, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets,
         delta::Recovery, exceeds_quota, folder, revision_flags,
     },
     name::Name,
@@ -94,10 +94,9 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     let bucket =
         bucket.ok_or_else(|| Failed::invalid("rehearsal", "a restore test requires a bucket"))?;
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let backups = complete(&bucket.list(&folder).await.map_err(store_failure)?);
-    let mut names = backups.into_iter().map(|(name, _)| name);
-    let name = names
-        .find(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
+    let name = Catalogue::new(bucket.list(&folder).await.map_err(store_failure)?, None)
+        .newest(&job.cluster_id, job.name.as_str())
+        .cloned()
         .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup to test"))?;
     let found =
         Box::pin(restore(root, job, secrets, (&bucket, &folder, &name), binaries.as_deref(), None))

@@ -4,7 +4,7 @@ use std::{error::Error, fs, path::Path};
 
 use formats::backup::{
     Listed, complete,
-    delta::{Chains, Target, select},
+    delta::{Chains, RecoveryTarget, select},
 };
 use tests::{
     Outcome,
@@ -66,7 +66,7 @@ fn list(folder: &Path) -> Result<Vec<Listed>, Box<dyn Error>> {
 fn replay(folder: &Path, identity: &str) -> Outcome {
     let (snapshots, deltas) = (folder.join("demo"), folder.join("demo.deltas"));
     let names = complete(&list(&snapshots)?).into_iter().map(|(name, _)| name).collect();
-    let recovery = select(&Chains::read(&list(&deltas)?).windows(&names), Target::Latest)?;
+    let recovery = select(&Chains::read(&list(&deltas)?).windows(&names), RecoveryTarget::Latest)?;
     assert_eq!((recovery.revision, recovery.deltas.len()), (4, 3), "{recovery:?}");
     let database = tempfile::NamedTempFile::new()?;
     fs::write(

@@ -8,7 +8,7 @@ use std::{
 
 use lab::{HostSpec, Release, bucket::Bucket};
 use planner::{
-    backup::delta::{Entry, Target},
+    backup::delta::{Entry, RecoveryTarget},
     timestamp::rfc3339,
 };
 use serde_json::Value as Json;
@@ -71,7 +71,7 @@ impl Scene {
             .strip_prefix("the recovery point is revision ")
             .and_then(|rest| rest.trim().split_once(" at "))
             .ok_or_else(|| text.clone())?;
-        assert!(Target::time(time).is_some(), "{text}");
+        assert!(RecoveryTarget::time(time).is_some(), "{text}");
         until("the recovery point is in the past", || {
             let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             rfc3339(i64::try_from(now.as_millis()).unwrap_or_default()).as_str() >= time

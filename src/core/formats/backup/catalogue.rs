@@ -1,11 +1,11 @@
 //! What can be restored from the folders of a cluster's name in a store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    delta::{Chains, Recovery, Target, Unavailable, Window, select},
+    delta::{Chains, Recovery, RecoveryTarget, Unavailable, Window, select},
     name::BackupName,
-    retention::{Listed, complete},
+    retention::{Listed, Rehearsed, complete, rehearsed},
 };
 use crate::timestamp::rfc3339;
 
@@ -16,6 +16,7 @@ pub struct Catalogue {
     pub files: Vec<Listed>,
     /// The listing of the folder of the deltas. `None` if it is unknown.
     pub delta_files: Option<Vec<Listed>>,
+    backups: Vec<(BackupName, u64)>,
     snapshots: BTreeSet<BackupName>,
     chains: Chains,
 }
@@ -43,9 +44,12 @@ impl Choice {
 
     /// The value of `restore.from` that selects it, with the deltas that follow if it has no fixed
     /// target.
-    fn source(&self, target: Target) -> String {
-        let deltas =
-            if target == Target::Latest && self.recovery.is_some() { "@latest" } else { "" };
+    fn source(&self, target: RecoveryTarget) -> String {
+        let deltas = if target == RecoveryTarget::Latest && self.recovery.is_some() {
+            "@latest"
+        } else {
+            ""
+        };
         self.snapshot.snapshot() + deltas
     }
 }
@@ -53,8 +57,10 @@ impl Choice {
 impl Catalogue {
     /// Reads the listings of both folders.
     pub fn new(files: Vec<Listed>, delta_files: Option<Vec<Listed>>) -> Self {
+        let backups = complete(&files);
         Self {
-            snapshots: complete(&files).into_iter().map(|(name, _)| name).collect(),
+            snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
+            backups,
             chains: Chains::read(delta_files.as_deref().unwrap_or_default()),
             files,
             delta_files,
@@ -66,6 +72,21 @@ impl Catalogue {
         &self.snapshots
     }
 
+    /// The complete snapshots and their sizes, newest first.
+    pub fn backups(&self) -> &[(BackupName, u64)] {
+        &self.backups
+    }
+
+    /// The result of the restore test of each snapshot that has had one.
+    pub fn restore_tests(&self) -> BTreeMap<BackupName, Rehearsed> {
+        rehearsed(&self.files)
+    }
+
+    /// The newest complete snapshot that a schedule has taken of a cluster.
+    pub fn newest(&self, id: &str, schedule: &str) -> Option<&BackupName> {
+        self.snapshots.iter().rfind(|name| name.cluster_id == id && name.schedule == schedule)
+    }
+
     /// The recovery windows of all these clusters, ordered by their end.
     pub fn windows(&self) -> Vec<Window> {
         self.chains.windows(&self.snapshots)
@@ -73,7 +94,7 @@ impl Catalogue {
 
     /// Chooses among the backups of the cluster `id`. If none leads to the target, exactly one
     /// other cluster must have it.
-    pub fn choose(&self, id: &str, target: Target) -> Result<Choice, Unavailable> {
+    pub fn choose(&self, id: &str, target: RecoveryTarget) -> Result<Choice, Unavailable> {
         if let own @ (Ok(_) | Err(Unavailable::Ambiguous(_))) = self.in_cluster(id, target) {
             return own;
         }
@@ -96,7 +117,7 @@ impl Catalogue {
         }
     }
 
-    fn in_cluster(&self, id: &str, target: Target) -> Result<Choice, Unavailable> {
+    fn in_cluster(&self, id: &str, target: RecoveryTarget) -> Result<Choice, Unavailable> {
         let own = self.snapshots.iter().filter(|name| name.cluster_id == id);
         self.starting_at(&own.cloned().collect(), target)
     }
@@ -105,11 +126,11 @@ impl Catalogue {
     pub fn starting_at(
         &self,
         snapshots: &BTreeSet<BackupName>,
-        target: Target,
+        target: RecoveryTarget,
     ) -> Result<Choice, Unavailable> {
         let newest = snapshots.last().ok_or(Unavailable::NoWindow)?;
         let recovery = match select(&self.chains.windows(snapshots), target) {
-            found if target == Target::Latest => {
+            found if target == RecoveryTarget::Latest => {
                 found.ok().filter(|found| found.point_s >= Some(newest.taken_s))
             }
             found => Some(found?),
@@ -120,7 +141,8 @@ impl Catalogue {
 
     /// When the newest delta of a cluster was saved, if it is later than all that can be restored.
     pub fn unreachable_delta_s(&self, id: &str) -> Option<i64> {
-        let reached_s = self.in_cluster(id, Target::Latest).map_or(0, |choice| choice.at_s());
+        let reached_s =
+            self.in_cluster(id, RecoveryTarget::Latest).map_or(0, |choice| choice.at_s());
         self.chains.newest_delta_s(id).filter(|at_s| *at_s > reached_s)
     }
 
@@ -134,7 +156,7 @@ impl Catalogue {
                     .to_owned(),
             );
         }
-        if let Ok(latest) = self.in_cluster(id, Target::Latest)
+        if let Ok(latest) = self.in_cluster(id, RecoveryTarget::Latest)
             && latest.name() != choice.name()
             && latest.at_s() >= choice.at_s()
         {
@@ -142,7 +164,7 @@ impl Catalogue {
                 "Later writes are not restored, although the latest recovery point, of {}, has \
                  them: from = \"{}\".",
                 rfc3339(latest.at_s() * 1000),
-                latest.source(Target::Latest)
+                latest.source(RecoveryTarget::Latest)
             ));
         }
         sentences.extend(self.unreachable_delta_s(id).map(|at_s| {
@@ -188,26 +210,29 @@ mod tests {
     fn latest_never_selects_another_cluster_with_the_same_name() {
         let both = catalogue(&[("a", 100), ("b", 200)]);
         assert_eq!(
-            both.choose("a", Target::Latest).map(|choice| choice.snapshot),
+            both.choose("a", RecoveryTarget::Latest).map(|choice| choice.snapshot),
             Ok(name("a", 100))
         );
         let sources = [name("b", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
         assert_eq!(
-            both.choose("c", Target::Latest),
+            both.choose("c", RecoveryTarget::Latest),
             Err(Unavailable::SeveralClusters(sources.into()))
         );
-        assert!(catalogue(&[("a", 100)]).choose("c", Target::Latest).is_ok());
-        assert!(catalogue(&[]).choose("c", Target::Latest).is_err());
+        assert!(catalogue(&[("a", 100)]).choose("c", RecoveryTarget::Latest).is_ok());
+        assert!(catalogue(&[]).choose("c", RecoveryTarget::Latest).is_err());
     }
 
     #[test]
     fn a_time_before_a_cluster_is_found_in_the_one_before_it() {
         let both = catalogue(&[("a", 100), ("b", 200)]);
         assert_eq!(
-            both.choose("b", Target::Time(115)).map(|choice| choice.name()),
+            both.choose("b", RecoveryTarget::Time(115)).map(|choice| choice.name()),
             Ok(name("a", 100).snapshot() + "@110")
         );
-        assert!(matches!(both.choose("b", Target::Time(150)), Err(Unavailable::Outside(_))));
+        assert!(matches!(
+            both.choose("b", RecoveryTarget::Time(150)),
+            Err(Unavailable::Outside(_))
+        ));
     }
 
     #[test]
@@ -215,6 +240,9 @@ mod tests {
         let one = catalogue(&[("a", 100)]);
         let left_out = one.left_out(&Choice { snapshot: name("a", 100), recovery: None });
         assert!(left_out[0].ends_with(".db.age@latest\"."), "{left_out:?}");
-        assert_eq!(one.left_out(&one.choose("a", Target::Latest).expect("a point")), [""; 0]);
+        assert_eq!(
+            one.left_out(&one.choose("a", RecoveryTarget::Latest).expect("a point")),
+            [""; 0]
+        );
     }
 }

@@ -28,5 +28,5 @@ pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};
-pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed, retained};
+pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, retained};
 pub use tiers::Tiers;

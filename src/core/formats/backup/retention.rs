@@ -51,7 +51,7 @@ pub enum Rehearsed {
 }
 
 /// The restore test result of each complete backup that has one. The newer marker wins.
-pub fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
+pub(super) fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
     let written: BTreeMap<&String, i64> =
         files.iter().map(|file| (&file.path, file.written_s)).collect();
     let verdict = |(name, _): (BackupName, u64)| {

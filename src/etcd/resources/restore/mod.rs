@@ -212,7 +212,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         }
         listed => listed?,
     };
-    let is_latest = from == "latest" && target == Some(delta::Target::Latest);
+    let is_latest = from == "latest" && target == Some(delta::RecoveryTarget::Latest);
     if catalogue.delta_files.is_none() && target.is_some() && !is_latest {
         let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));
         return Err(store::Error::new(store::Kind::Denied, doing, "access is denied").into());
@@ -270,7 +270,7 @@ fn choose(
     id: &str,
     folder: &str,
     from: &str,
-    target: Option<delta::Target>,
+    target: Option<delta::RecoveryTarget>,
 ) -> Result<Choice, Error> {
     if let ("latest", Some(target)) = (from, target) {
         return Ok(catalogue.choose(id, target)?);

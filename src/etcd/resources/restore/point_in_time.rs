@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use model::Problems;
 use planner::backup::{
     Catalogue, Choice, RestoreConfig,
-    delta::{Entry, Target},
+    delta::{Entry, RecoveryTarget},
 };
 use store::Bucket;
 
@@ -33,7 +33,7 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
     .into_iter()
     .flatten()
     .collect();
-    if let Some(time) = block.to_time.known().filter(|time| Target::time(time).is_none()) {
+    if let Some(time) = block.to_time.known().filter(|time| RecoveryTarget::time(time).is_none()) {
         let detail = format!(
             "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the \
              offset, as in \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
@@ -45,7 +45,7 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
         problems.error(BLOCK.member(RestoreConfig::TO_REVISION), "Invalid revision", detail);
     }
     let from = block.from.or_default();
-    let is_pinned = Target::split(&from).1.is_some();
+    let is_pinned = RecoveryTarget::split(&from).1.is_some();
     let Some(name) = given.first().copied().or_else(|| is_pinned.then_some(RestoreConfig::FROM))
     else {
         return problems;
@@ -65,18 +65,21 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
 
 /// The snapshot that `from` names, and where to stop after it. A target in `from` was chosen by the
 /// plan or by an interrupted restore, so it takes precedence.
-pub(super) fn target<'a>(block: &RestoreConfig, from: &'a str) -> (&'a str, Option<Target>) {
-    let (from, pinned) = Target::split(from);
+pub(super) fn target<'a>(
+    block: &RestoreConfig,
+    from: &'a str,
+) -> (&'a str, Option<RecoveryTarget>) {
+    let (from, pinned) = RecoveryTarget::split(from);
     let target = pinned
-        .or_else(|| Target::time(block.to_time.known()?))
-        .or_else(|| revision(block).map(Target::Revision))
-        .or_else(|| (from == "latest").then_some(Target::Latest));
+        .or_else(|| RecoveryTarget::time(block.to_time.known()?))
+        .or_else(|| revision(block).map(RecoveryTarget::Revision))
+        .or_else(|| (from == "latest").then_some(RecoveryTarget::Latest));
     (from, target)
 }
 
 /// Whether `from` means a later point with each new backup or delta.
 pub(crate) fn is_moving(block: &RestoreConfig, from: &str) -> bool {
-    target(block, from).1 == Some(Target::Latest)
+    target(block, from).1 == Some(RecoveryTarget::Latest)
 }
 
 /// Where a cluster's deltas are.
@@ -92,7 +95,7 @@ impl Deltas<'_> {
     pub(super) async fn replay(
         &self,
         choice: &Choice,
-        target: Option<Target>,
+        target: Option<RecoveryTarget>,
     ) -> Result<Replay, Error> {
         let (mut replay, mut sentences) = (Replay::default(), Vec::new());
         if let Some((recovery, target)) = choice.recovery.as_ref().zip(target) {
@@ -183,8 +186,11 @@ mod tests {
     #[test]
     fn the_revision_of_a_plan_overrides_the_configured_target() {
         let configured = block("latest", Some("1970-01-01T00:01:00Z"), None);
-        assert_eq!(target(&configured, "latest"), ("latest", Some(Target::Time(60))));
-        assert_eq!(target(&configured, "a.db.age@7"), ("a.db.age", Some(Target::Revision(7))));
+        assert_eq!(target(&configured, "latest"), ("latest", Some(RecoveryTarget::Time(60))));
+        assert_eq!(
+            target(&configured, "a.db.age@7"),
+            ("a.db.age", Some(RecoveryTarget::Revision(7)))
+        );
         assert_eq!(target(&block("a.db.age", None, None), "a.db.age").1, None);
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, BufReader};
 use formats::{
     backup::{
         Catalogue, Job, Manifest, Secrets,
-        delta::{Recovery, Target},
+        delta::{Recovery, RecoveryTarget},
     },
     timestamp::rfc3339,
 };
@@ -45,7 +45,7 @@ pub(super) async fn choose(
         catalogue.windows().pop().filter(|window| window.last.timeline.membership == current);
     let snapshot = newest.and_then(|window| window.last_changed_snapshot());
     Ok(catalogue
-        .starting_at(&snapshot.into_iter().collect(), Target::Latest)
+        .starting_at(&snapshot.into_iter().collect(), RecoveryTarget::Latest)
         .ok()
         .and_then(|choice| choice.recovery))
 }

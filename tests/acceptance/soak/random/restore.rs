@@ -12,7 +12,7 @@ use lab::bucket::Bucket;
 use planner::{
     backup::{
         BackupName, Listed, complete,
-        delta::{Chains, Recovery, Target, Window, select},
+        delta::{Chains, Recovery, RecoveryTarget, Window, select},
     },
     timestamp::rfc3339,
 };
@@ -111,7 +111,7 @@ pub(super) fn choose(bucket: &Bucket, random: &mut Random) -> Result<[Chosen; 2]
 
     let (at_s, recovery) = draw(&windows, random, |window, random| {
         let at_s = between(random, window.first.at_s, window.last.at_s)?;
-        Some((at_s, select(&windows, Target::Time(at_s)).ok()?))
+        Some((at_s, select(&windows, RecoveryTarget::Time(at_s)).ok()?))
     })?;
     let by_time = Chosen {
         restore: Restore {
@@ -125,7 +125,7 @@ pub(super) fn choose(bucket: &Bucket, random: &mut Random) -> Result<[Chosen; 2]
 
     let (revision, recovery) = draw(&windows, random, |window, random| {
         let revision = between(random, window.first_revision, window.last.to)?;
-        let recovery = select(std::slice::from_ref(window), Target::Revision(revision));
+        let recovery = select(std::slice::from_ref(window), RecoveryTarget::Revision(revision));
         Some((revision, recovery.ok()?))
     })?;
     let by_revision = Chosen {

@@ -13,7 +13,7 @@ mod window;
 
 pub use entry::{Entry, Kind, Timeline, folder, hour_prefix, series};
 pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
-pub use recovery::{Recovery, Target, Unavailable, select};
+pub use recovery::{Recovery, RecoveryTarget, Unavailable, select};
 pub use retention::{Expiry, expiry};
 pub use timeline::{intact_base, membership, starts};
 pub use window::{Chains, Window};

@@ -13,7 +13,7 @@ const LISTED_WINDOWS: usize = 5;
 
 /// Where a restore stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum RecoveryTarget {
     /// At the newest recovery point.
     Latest,
     /// At the last recovery point that is not after this time, in Unix seconds.
@@ -21,7 +21,7 @@ pub enum Target {
     Revision(i64),
 }
 
-impl Target {
+impl RecoveryTarget {
     /// Parses a time in RFC 3339 format.
     pub fn time(text: &str) -> Option<Self> {
         let at = OffsetDateTime::parse(text, &Rfc3339).ok()?;
@@ -81,12 +81,12 @@ pub enum Unavailable {
 }
 
 /// Plans the recovery to `target` from `windows`, which are ordered by their end.
-pub fn select(windows: &[Window], target: Target) -> Result<Recovery, Unavailable> {
+pub fn select(windows: &[Window], target: RecoveryTarget) -> Result<Recovery, Unavailable> {
     let newest = windows.last().ok_or(Unavailable::NoWindow)?;
     let at_point = |window, point: &Entry| recovery(window, point.to, Some(point.at_s));
     let found = match target {
-        Target::Latest => at_point(newest, &newest.last),
-        Target::Time(at_s) => {
+        RecoveryTarget::Latest => at_point(newest, &newest.last),
+        RecoveryTarget::Time(at_s) => {
             let covering = windows.iter().filter(|window| at_s <= window.last.at_s);
             let points =
                 covering.flat_map(|window| window.points().map(move |point| (window, point)));
@@ -94,7 +94,7 @@ pub fn select(windows: &[Window], target: Target) -> Result<Recovery, Unavailabl
             let point = earlier.max_by_key(|(_, point)| (point.at_s, point.to));
             point.and_then(|(window, point)| at_point(window, point))
         }
-        Target::Revision(revision) => at_revision(windows, revision)?,
+        RecoveryTarget::Revision(revision) => at_revision(windows, revision)?,
     };
     found.ok_or_else(|| {
         let spans = windows.iter().rev().take(LISTED_WINDOWS).map(|window| {
@@ -155,20 +155,20 @@ fn time(at_s: i64) -> String {
 }
 
 impl Recovery {
-    /// A name that always leads to this recovery. See [`Target::split`].
+    /// A name that always leads to this recovery. See [`RecoveryTarget::split`].
     pub fn name(&self) -> String {
         format!("{}@{}", self.snapshot.snapshot(), self.revision)
     }
 
     /// Sentences for a plan: the revision, its time, and the precision of that time.
-    pub fn describe(&self, target: Target) -> String {
+    pub fn describe(&self, target: RecoveryTarget) -> String {
         let by = time(self.written_by_s);
         let written = self.written_after_s.map_or_else(
             || format!("by {by}"),
             |after_s| format!("between {} and {by}", time(after_s)),
         );
         let point = match target {
-            Target::Latest => format!("revision {} or later. That revision", self.revision),
+            RecoveryTarget::Latest => format!("revision {} or later. That revision", self.revision),
             _ => format!("exactly revision {}, which", self.revision),
         };
         let text = format!(
@@ -176,7 +176,7 @@ impl Recovery {
             self.deltas.len()
         );
         match (target, self.point_s) {
-            (Target::Time(at_s), Some(point_s)) if at_s > point_s => format!(
+            (RecoveryTarget::Time(at_s), Some(point_s)) if at_s > point_s => format!(
                 "{text} That is the recovery point of {}, so writes in the last {} s before {} \
                  are not restored.",
                 time(point_s),
@@ -214,7 +214,7 @@ mod tests {
     }
 
     /// The snapshot's time, the ends of the deltas, and the revision.
-    fn chosen(target: Target) -> Option<(i64, Vec<i64>, i64)> {
+    fn chosen(target: RecoveryTarget) -> Option<(i64, Vec<i64>, i64)> {
         let recovery = select(&history(), target).ok()?;
         let deltas = recovery.deltas.iter().map(|delta| delta.to).collect();
         Some((recovery.snapshot.taken_s, deltas, recovery.revision))
@@ -222,27 +222,27 @@ mod tests {
 
     #[test]
     fn never_starts_from_a_snapshot_that_may_be_past_the_target() {
-        assert_eq!(chosen(Target::Revision(11)), None);
-        assert_eq!(chosen(Target::Revision(27)), Some((0, vec![20, 30], 27)));
-        assert_eq!(chosen(Target::Revision(28)), Some((100, vec![30], 28)));
-        assert_eq!(chosen(Target::Revision(35)), Some((100, vec![30, 40], 35)));
-        assert_eq!(chosen(Target::Revision(41)), None);
+        assert_eq!(chosen(RecoveryTarget::Revision(11)), None);
+        assert_eq!(chosen(RecoveryTarget::Revision(27)), Some((0, vec![20, 30], 27)));
+        assert_eq!(chosen(RecoveryTarget::Revision(28)), Some((100, vec![30], 28)));
+        assert_eq!(chosen(RecoveryTarget::Revision(35)), Some((100, vec![30, 40], 35)));
+        assert_eq!(chosen(RecoveryTarget::Revision(41)), None);
     }
 
     #[test]
     fn a_time_selects_the_last_point_before_it_in_the_history_of_that_time() {
-        assert_eq!(chosen(Target::Time(119)), Some((0, vec![20], 20)));
-        assert_eq!(chosen(Target::Time(120)), Some((100, vec![30], 30)));
-        assert_eq!(chosen(Target::Time(630)), Some((600, vec![], 1000)));
-        assert_eq!(chosen(Target::Latest), Some((600, vec![1005], 1005)));
+        assert_eq!(chosen(RecoveryTarget::Time(119)), Some((0, vec![20], 20)));
+        assert_eq!(chosen(RecoveryTarget::Time(120)), Some((100, vec![30], 30)));
+        assert_eq!(chosen(RecoveryTarget::Time(630)), Some((600, vec![], 1000)));
+        assert_eq!(chosen(RecoveryTarget::Latest), Some((600, vec![1005], 1005)));
         for outside in [59, 241, 600, 661] {
-            assert_eq!(chosen(Target::Time(outside)), None, "{outside}");
+            assert_eq!(chosen(RecoveryTarget::Time(outside)), None, "{outside}");
         }
     }
 
     #[test]
     fn states_the_revision_and_the_precision_of_its_time() {
-        let target = Target::time("1970-01-01T01:03:20+01:00").expect("a time");
+        let target = RecoveryTarget::time("1970-01-01T01:03:20+01:00").expect("a time");
         assert_eq!(
             select(&history(), target).expect("a recovery").describe(target),
             "The data is restored to exactly revision 30, which was written between \
@@ -250,7 +250,7 @@ mod tests {
              recovery point of 1970-01-01T00:03:00Z, so writes in the last 20 s before \
              1970-01-01T00:03:20Z are not restored."
         );
-        assert_eq!(Target::time("1970-01-01 00:03"), None);
+        assert_eq!(RecoveryTarget::time("1970-01-01 00:03"), None);
     }
 
     #[test]
@@ -261,17 +261,20 @@ mod tests {
             base("b", 100, 20, 20),
             delta("b", 120, 20, 40),
         ]);
-        let at = |revision| select(&forked, Target::Revision(revision));
+        let at = |revision| select(&forked, RecoveryTarget::Revision(revision));
         assert!(matches!(at(25), Err(Unavailable::Ambiguous(_))));
         assert!(at(19).is_ok() && at(31).is_ok());
     }
 
     #[test]
     fn a_name_leads_back_to_its_recovery() {
-        let recovery = select(&history(), Target::Latest).expect("a recovery");
+        let recovery = select(&history(), RecoveryTarget::Latest).expect("a recovery");
         let (name, snapshot) = (recovery.name(), recovery.snapshot.snapshot());
-        assert_eq!(Target::split(&name), (&*snapshot, Some(Target::Revision(1005))));
-        assert_eq!(Target::split("a.db.age@latest").1, Some(Target::Latest));
-        assert_eq!(Target::split("backups@2"), ("backups@2", None));
+        assert_eq!(
+            RecoveryTarget::split(&name),
+            (&*snapshot, Some(RecoveryTarget::Revision(1005)))
+        );
+        assert_eq!(RecoveryTarget::split("a.db.age@latest").1, Some(RecoveryTarget::Latest));
+        assert_eq!(RecoveryTarget::split("backups@2"), ("backups@2", None));
     }
 }

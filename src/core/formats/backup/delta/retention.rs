@@ -63,7 +63,7 @@ mod tests {
     use super::{
         super::{
             fixture::{OWNER, base, delta, listing, snapshots},
-            recovery::{Target, select},
+            recovery::{RecoveryTarget, select},
         },
         *,
     };
@@ -96,8 +96,9 @@ mod tests {
             left = needed;
             let after = Chains::read(&files).windows(&left);
             for at_s in (oldest_s..=2100).step_by(20) {
-                let revision =
-                    |windows| select(windows, Target::Time(at_s)).ok().map(|found| found.revision);
+                let revision = |windows| {
+                    select(windows, RecoveryTarget::Time(at_s)).ok().map(|found| found.revision)
+                };
                 assert_eq!(revision(&after), revision(&before), "{oldest_s} {at_s}");
             }
         }

@@ -4,10 +4,7 @@ use std::{error::Error, io::BufReader, path::Path};
 
 use model::{Attr, Number};
 use planner::{
-    backup::{
-        Catalogue, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place, complete, folder,
-        rehearsed,
-    },
+    backup::{Catalogue, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place, folder},
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
@@ -111,7 +108,7 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
 }
 
 fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
-    let (backups, tests) = (complete(&catalogue.files), rehearsed(&catalogue.files));
+    let (backups, tests) = (catalogue.backups(), catalogue.restore_tests());
     let latest = backups.iter().take(limit).map(|(name, size)| StoredBackup {
         path: name.snapshot(),
         schedule: name.schedule.clone(),

@@ -10,7 +10,7 @@ use etcd_client::{
 };
 use formats::backup::{
     BackupName, Listed, REVISION_BUMP,
-    delta::{Chains, Entry, Kind, Target, select, starts},
+    delta::{Chains, Entry, Kind, RecoveryTarget, select, starts},
     revision_flags,
 };
 use node::delta::{CaptureError, Gap};
@@ -218,7 +218,7 @@ impl History {
         };
         let files: Vec<Listed> = self.saved.keys().map(file).collect();
         let windows = Chains::read(&files).windows(&self.saved.keys().map(snapshot).collect());
-        let recovery = select(&windows, Target::Revision(revision)).ok()?;
+        let recovery = select(&windows, RecoveryTarget::Revision(revision)).ok()?;
         let (_, snapshot) =
             self.saved.iter().find(|(entry, _)| entry.at_s == recovery.snapshot.taken_s)?;
         let deltas = recovery.deltas.iter().map(|delta| self.saved[delta].as_slice());
