@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{backup::Job, name::Name, revocation};
+use formats::{backup::Job, health::MemberHealth, name::Name, revocation};
 use futures::future::join_all;
 
 use super::limits;
@@ -144,17 +144,15 @@ fn fault(fact: &EtcdFact) -> Option<String> {
     if !fact.denied.is_empty() {
         let guide =
             "see \"Give the provider the root role\" in the guide \"Authentication and RBAC\"";
-        Some(format!("snapshots require the root role ({}); {guide}", fact.denied))
-    } else if !fact.reachable {
-        Some(fact.error.clone())
-    } else if fact.is_learner {
-        Some("it is a learner".to_owned())
-    } else if fact.alarms.iter().any(is_corrupt) {
-        Some("its data is corrupt".to_owned())
-    } else if !fact.linearizable {
-        Some(format!("it has no quorum ({})", fact.linearizable_error))
-    } else {
-        None
+        return Some(format!("snapshots require the root role ({}); {guide}", fact.denied));
+    }
+    match observe::health(fact) {
+        MemberHealth::Unreachable => Some(fact.error.clone()),
+        MemberHealth::Learner => Some("it is a learner".to_owned()),
+        _ if fact.alarms.iter().any(is_corrupt) => Some("its data is corrupt".to_owned()),
+        // Even without a leader: the read has shown that its data is current.
+        _ if fact.linearizable => None,
+        _ => Some(format!("it has no quorum ({})", fact.linearizable_error)),
     }
 }
 

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use formats::{
-    health::{MemberHealth, Probe},
     member::{self, Placed},
     quorum::Quorum,
 };
@@ -112,13 +111,7 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
 /// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be
 /// disrupted.
 fn allows_maintenance(fact: &EtcdFact) -> bool {
-    let health = MemberHealth::of(Probe {
-        is_reachable: fact.reachable,
-        is_learner: fact.is_learner,
-        leader_id: fact.leader_id,
-        is_linearizable: fact.linearizable,
-    });
-    health.is_healthy() && fact.alarms.iter().all(|alarm| alarm.kind != "CORRUPT")
+    observe::health(fact).is_healthy() && fact.alarms.iter().all(|alarm| alarm.kind != "CORRUPT")
 }
 
 /// The reason to skip the defragmentation, if there is one.

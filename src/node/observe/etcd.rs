@@ -3,7 +3,10 @@
 use std::time::{Duration, Instant};
 
 use etcd_client::GetOptions;
-use formats::etcd_request::Minor;
+use formats::{
+    etcd_request::Minor,
+    health::{MemberHealth, Probe},
+};
 
 use super::{alarms::status_and_alarms, unresponsive};
 use crate::{
@@ -22,6 +25,16 @@ const FIRST_TIMEOUT_MS: u32 = 2000;
 /// The timeout for hashing all keys. It must be shorter than the provider's timeout for observing a
 /// host.
 const HASH_TIMEOUT_MS: u32 = 25_000;
+
+/// The health that a member's response shows.
+pub(crate) fn health(fact: &EtcdFact) -> MemberHealth {
+    MemberHealth::of(Probe {
+        is_reachable: fact.reachable,
+        is_learner: fact.is_learner,
+        leader_id: fact.leader_id,
+        is_linearizable: fact.linearizable,
+    })
+}
 
 /// Observes a member. Unless the query sets a timeout, a member that is slow to respond gets a
 /// second, longer probe.

@@ -36,7 +36,7 @@ use crate::{
     system::{account, port, unit},
 };
 
-pub(crate) use etcd::{fact as member, member as etcd_member};
+pub(crate) use etcd::{fact as member, health, member as etcd_member};
 
 /// Collects all requested facts concurrently.
 pub(crate) async fn observe(
