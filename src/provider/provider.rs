@@ -65,11 +65,9 @@ impl EtcdProvider {
 
     fn open_session(&self, config: &Config, diagnostics: &mut Problems) -> Session {
         let helpers = helper::source().unwrap_or_else(|error| {
-            diagnostics.error(
-                Path::NONE,
-                "The helper for hosts cannot be read",
-                format!("{error}. Hint: check that ETCD_NODE_PATH points to the etcd-node binary."),
-            );
+            diagnostics
+                .error(Path::NONE, "The helper for hosts cannot be read", format!("{error}."))
+                .hint("Check that ETCD_NODE_PATH points to the etcd-node binary.");
             HelperSource::default()
         });
         Session::new(

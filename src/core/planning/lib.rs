@@ -5,3 +5,4 @@
 pub mod config;
 pub mod fact;
 pub mod private_state;
+pub mod text;

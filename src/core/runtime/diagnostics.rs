@@ -9,6 +9,7 @@ use formats::name::NodeKey;
 use host::{NodeError, proto::failure::Kind};
 use model::{Path, Problem};
 use planning::config::node::NODES;
+pub use planning::text::sentence;
 pub use store::chain;
 
 use crate::executor::{self, Retry};
@@ -161,30 +162,6 @@ impl ToProblem for HostError {
         let cause = format!("{} {}", sentence(&self.line()), self.current_state());
         Problem::error(summary, cause.trim()).at(self.path()).with_hint(sentence(&self.hint()))
     }
-}
-
-/// Capitalizes a fragment and ends it with a period.
-pub fn sentence(fragment: &str) -> String {
-    let mut letters = fragment.trim().chars();
-    let mut text: String = match letters.next() {
-        Some(first) if first.is_ascii_lowercase() && !starts_with_name(fragment) => {
-            first.to_uppercase().chain(letters).collect()
-        }
-        Some(first) => std::iter::once(first).chain(letters).collect(),
-        None => return String::new(),
-    };
-    if !text.ends_with(['.', '!', '?']) {
-        text.push('.');
-    }
-    text
-}
-
-/// Whether the first word is a command, URL, file or attribute name, whose case matters.
-fn starts_with_name(fragment: &str) -> bool {
-    let word = fragment.split_whitespace().next().unwrap_or_default();
-    let names = ["etcd", "http", "step-ca", "sudo", "systemctl", "systemd"];
-    word.trim_end_matches('.').contains(['.', '_', '/'])
-        || names.iter().any(|name| word.starts_with(name))
 }
 
 /// The error for a run that is blocked before it is complete.

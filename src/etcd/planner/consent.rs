@@ -54,10 +54,6 @@ impl Consent {
         self.0.extend(other.0);
     }
 
-    pub(crate) fn revoke(&mut self, disruption: &Disruption) {
-        self.0.retain(|grant| grant.disruption != *disruption);
-    }
-
     /// The grant with the lowest promised fault tolerance, if the disruption was announced.
     pub(crate) fn grant(&self, disruption: &Disruption) -> Option<&Grant> {
         let grants = self.0.iter().filter(|grant| grant.disruption == *disruption);

@@ -2,6 +2,7 @@
 
 use model::{Path, Problems};
 
+use super::observed_paths;
 use super::{config::Config, desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
     backup::job_file,
@@ -30,36 +31,54 @@ const CHECKS: [Check<View>; 10] = [
     row(CREATIONS, admission::admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
-    row(&[Stage::PlanChange], |view, problems| {
-        check_hosts(&view.desired, &view.answers, problems);
-    }),
+    row(&[Stage::PlanChange], new_paths),
     // Hosts may have changed since the plan.
-    row(ALL_WRITES, |view, problems| {
-        check_hosts(&view.desired, &view.observed, problems);
-    }),
-    row(&[Stage::Read, Stage::Removal], |view, problems| {
-        let what = format!("Backup schedule {}", view.desired.name);
-        on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), problems);
-    }),
+    row(ALL_WRITES, hosts),
+    row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // These are not drift, because no apply can free disk space or grant a permission.
-    row(&[Stage::Read], |view, problems| {
-        let desired = &view.desired;
-        for key in desired.nodes.keys() {
-            let record = view.observed.host(key).and_then(|host| record(desired, host));
-            // One warning: the CLI shows only the first of several with one summary.
-            let warning = record.unwrap_or_default().warnings.join(" ");
-            if !warning.is_empty() {
-                let summary = format!(
-                    "Backup schedule {} needs attention on {}",
-                    desired.name,
-                    desired.label(key)
-                );
-                problems.warning(Path::NONE, summary, warning.replace(char::is_control, " "));
-            }
-        }
-    }),
+    row(&[Stage::Read], recorded_warnings),
 ];
+
+/// Whether a change uses paths that the refresh has not observed.
+pub fn needs_other_paths(view: &View) -> bool {
+    let desired = &view.desired;
+    view.before.as_ref().is_some_and(|before| {
+        desired.nodes.keys().any(|key| observed_paths(before, key) != observed_paths(desired, key))
+    })
+}
+
+fn new_paths(view: &View, problems: &mut Problems) {
+    if let Some(hosts) = &view.answers {
+        check_hosts(&view.desired, hosts, problems);
+    }
+}
+
+fn hosts(view: &View, problems: &mut Problems) {
+    check_hosts(&view.desired, &view.observed, problems);
+}
+
+fn lost_ledger(view: &View, problems: &mut Problems) {
+    let what = format!("Backup schedule {}", view.desired.name);
+    on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), problems);
+}
+
+fn recorded_warnings(view: &View, problems: &mut Problems) {
+    let desired = &view.desired;
+    for key in desired.nodes.keys() {
+        let record = view.observed.host(key).and_then(|host| record(desired, host));
+        // One warning: the CLI shows only the first of several with one summary.
+        let warning = record.unwrap_or_default().warnings.join(" ");
+        if !warning.is_empty() {
+            let summary = format!(
+                "Backup schedule {} needs attention on {}",
+                desired.name,
+                desired.label(key)
+            );
+            problems.warning(Path::NONE, summary, warning.replace(char::is_control, " "));
+        }
+    }
+}
 
 /// Refuses a directory or a time zone that a host cannot use, before a working timer is replaced.
 fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problems) {

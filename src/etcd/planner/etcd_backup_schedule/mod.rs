@@ -20,6 +20,7 @@ mod step;
 mod time_zone;
 
 pub use checks::View;
+pub use checks::needs_other_paths;
 pub use config::{
     Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
 };

@@ -28,7 +28,8 @@ impl OnHosts for Desired {
     const WHAT: &'static str = "backup schedule";
     const MAY_LEAVE: bool = true;
     /// Hosts as observed at plan, if the change needs paths that the refresh did not observe.
-    type Answers = Observed;
+    /// The hosts, if [`needs_other_paths`](super::needs_other_paths).
+    type Answers = Option<Observed>;
 
     fn name(&self) -> &Name {
         &self.name

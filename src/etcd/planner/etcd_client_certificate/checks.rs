@@ -32,17 +32,19 @@ const CHECKS: [Check<View>; 10] = [
     row(ALL_WRITES, check_paths_unused),
     row(ALL_WRITES, check_user_exists),
     row(ALL_WRITES, check_parents_writable_only_by_root),
-    row(&[Stage::Read, Stage::Removal], |view, problems| {
-        let (name, path) = (&view.desired.name, &view.desired.certificate_file);
-        on_hosts::refuse_missing_ledger_entry(
-            view,
-            &format!("Client certificate {name}"),
-            path,
-            problems,
-        );
-    }),
+    row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
 ];
+
+fn lost_ledger(view: &View, problems: &mut Problems) {
+    let (name, path) = (&view.desired.name, &view.desired.certificate_file);
+    on_hosts::refuse_missing_ledger_entry(
+        view,
+        &format!("Client certificate {name}"),
+        path,
+        problems,
+    );
+}
 
 /// Rejects changes that would leave files behind on the hosts.
 fn refuse(view: &View, problems: &mut Problems) {

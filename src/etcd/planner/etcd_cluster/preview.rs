@@ -1,4 +1,4 @@
-//! Previews an apply, using the same tables as the apply itself.
+//! Previews an apply, using the same tables as the apply itself, and checks the steps.
 
 use model::{Problem, Severity};
 
@@ -8,7 +8,7 @@ use crate::{
         change::Desired,
         forecast::Forecast,
         phases::table::SPLIT,
-        preflight::hosts::unapplied::not_applied,
+        preflight::{changes::steps, hosts::unapplied::not_applied},
         spec::config::Config,
         state::{cluster::ClusterState, hosts::root_certificate::reissued},
         step::Step,
@@ -23,8 +23,13 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
         outlook.refusal = Some(Problem { severity: Severity::Warning, ..problem });
         return outlook;
     }
-    for update in (SPLIT.views)(view) {
-        let forecast = Forecast::of(&update);
+    let mut announced = Vec::new();
+    for (index, update) in (SPLIT.views)(view).iter().enumerate() {
+        let forecast = Forecast::of(update);
+        // Later updates are forecast without the repairs of earlier ones, which they may need.
+        if index == 0 {
+            steps::refuse(update, &forecast, &mut outlook.problems);
+        }
         if let Some(Problem { cause: why, hint, .. }) = forecast.no_version_path {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
             let detail = format!("{why}. Nothing is changed until then.");
@@ -33,7 +38,7 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
             break;
         }
         outlook.steps.extend(forecast.lines);
-        outlook.consent.extend(forecast.steps.iter().filter_map(Step::grant).collect());
+        announced.extend(forecast.steps);
         outlook.blocked.extend(sentences(&forecast.blocked));
         if let Some(before) = before {
             outlook
@@ -41,5 +46,7 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
                 .extend(not_applied(before, &ClusterState::new(&update.desired, &update.observed)));
         }
     }
+    outlook.consent = announced.iter().filter_map(Step::grant).collect();
+    steps::warn(view, &announced, &mut outlook.problems);
     outlook
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use model::{AttributeName, Problems};
 
 use crate::{
-    backup,
     config::node::Node,
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
@@ -14,9 +13,10 @@ use crate::{
         preflight::{
             View, check,
             hosts::{machine_loss, total_loss, unapplied::not_applied},
-            new_cluster::{admission::Registered, unfinished_create::identified},
+            new_cluster::unfinished_create::identified,
         },
         preview::outlook,
+        questions::Answers,
         spec::{adoption::Adoption, trust::Trust},
         state::{
             cluster::ClusterState,
@@ -30,35 +30,8 @@ use crate::{
         on_hosts::{OnHosts, Outlook, PartialUpdate},
     },
     name::{Name, NodeKey},
-    observation::{
-        facts::{Fact, HostFacts},
-        observed::Observed,
-    },
-    pki::certificate::Certificate,
+    observation::observed::Observed,
 };
-
-/// The results of probes that only clusters need.
-#[derive(Clone, Debug, Default)]
-pub struct Answers {
-    /// The members' user and the files that `auth-token` names, if either changes.
-    pub access: Observed,
-    /// Database sizes, if the quota shrinks. The steps of a plan must not depend on them.
-    pub sizes: Observed,
-    /// The ports and addresses that members will use.
-    pub places: Observed,
-    /// The directories that members will use.
-    pub disks: Observed,
-    /// The holder of a new cluster's name at its CA.
-    pub registered: Option<Registered>,
-    /// The certificates above those of the members, as far as they are known.
-    pub authorities: Vec<Certificate>,
-    /// The backup to restore, and its manifest if known.
-    pub backup: Option<(String, Option<backup::Manifest>)>,
-    /// That backup is only the latest one so far, and the apply chooses again.
-    pub is_backup_moving: bool,
-    /// The hosts of members that an unfinished creation left behind.
-    pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
-}
 
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_cluster";

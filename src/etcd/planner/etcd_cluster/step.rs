@@ -120,8 +120,8 @@ pub enum Step {
     /// Updates a member's peer URL in the member list.
     UpdateMember {
         node: NodeKey,
-        /// 0 in a preview without the member list.
-        member_id: u64,
+        /// `None` until the member list can be read again.
+        member_id: Option<u64>,
         peer_url: String,
     },
     /// Restarts one member.
@@ -176,8 +176,8 @@ pub enum Step {
     /// Promotes a learner, and removes the marker file that lets its unit start without data.
     PromoteLearner {
         node: NodeKey,
-        /// 0 in a preview, if the member has not been added yet.
-        member_id: u64,
+        /// `None` until the member has been added.
+        member_id: Option<u64>,
     },
     /// Removes the journal entry of a completed creation.
     ClaimCreation { node: NodeKey },
@@ -349,7 +349,7 @@ impl Step {
             | Self::TakeOver { tolerance, .. }
             | Self::RestartMember { tolerance, .. }
             | Self::RemoveMember { why: Removal::Relocated(tolerance), .. } => {
-                *tolerance = failures
+                *tolerance = failures;
             }
             Self::RetireMember { tolerance, .. } => *tolerance = failures.unwrap_or_default(),
             _ => {}

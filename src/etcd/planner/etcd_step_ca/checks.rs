@@ -24,14 +24,8 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 }
 
 const CHECKS: [Check<View>; 18] = [
-    row(&[Stage::PlanChange], |view, problems| {
-        if let Some(before) = &view.before {
-            refuse(before, &view.desired, &view.known, problems);
-        }
-    }),
-    row(CREATIONS, |view, problems| {
-        admit(&view.desired, &view.observed, view.own_id(), problems);
-    }),
+    row(&[Stage::PlanChange], allowed_changes),
+    row(CREATIONS, new_hosts),
     row(&[Stage::PlanCreation, Stage::PlanChange], origin_checks::check_names),
     row(CREATIONS, origin_checks::check_creation),
     row(&[Stage::PlanChange], origin_checks::check_change),
@@ -39,40 +33,64 @@ const CHECKS: [Check<View>; 18] = [
     row(JOINS, takeover::check_joining),
     row(&[Stage::PlanChange], takeover::check_change),
     row(CREATIONS, on_hosts::warn_resumed),
-    row(CREATIONS, |view, problems| {
-        check_unfinished_creation(&view.desired, &view.observed, problems);
-    }),
+    row(CREATIONS, unfinished_creation),
     // Nodes that are added to an existing CA.
-    row(JOINS, |view, problems| {
-        let mut new = view.desired.clone();
-        new.nodes.retain(|key, _| view.joining.contains(key));
-        admit(&new, &view.observed, Some(&view.desired.id), problems);
-    }),
+    row(JOINS, joining_hosts),
     // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // Only a warning during a refresh, so that a destroy can proceed.
-    row(&[Stage::Read], |view, problems| {
-        if let Some(problem) = other_root(&view.desired, &view.observed) {
-            problems.push(problem).severity = Severity::Warning;
-        }
-    }),
-    row(&[Stage::Change], |view, problems| {
-        problems.0.extend(other_root(&view.desired, &view.observed));
-    }),
+    row(&[Stage::Read], warn_of_other_root),
+    row(&[Stage::Change], refuse_other_root),
     // A plan observes a host only if its connection settings have changed.
-    row(&[Stage::PlanChange], |view, problems| {
-        if view.connection_changed {
-            check_machines(&view.desired, &view.observed, &view.known, problems);
-        }
-    }),
-    row(&[Stage::Change], |view, problems| {
-        check_machines(&view.desired, &view.observed, &view.known, problems);
-    }),
-    row(&[Stage::Read], |view, problems| {
-        warnings(&view.desired, &view.observed, problems);
-    }),
+    row(&[Stage::PlanChange], changed_machines),
+    row(&[Stage::Change], machines),
+    row(&[Stage::Read], health),
 ];
+
+fn allowed_changes(view: &View, problems: &mut Problems) {
+    if let Some(before) = &view.before {
+        refuse(before, &view.desired, &view.known, problems);
+    }
+}
+
+fn new_hosts(view: &View, problems: &mut Problems) {
+    admit(&view.desired, &view.observed, view.own_id(), problems);
+}
+
+fn unfinished_creation(view: &View, problems: &mut Problems) {
+    check_unfinished_creation(&view.desired, &view.observed, problems);
+}
+
+fn joining_hosts(view: &View, problems: &mut Problems) {
+    let mut new = view.desired.clone();
+    new.nodes.retain(|key, _| view.joining.contains(key));
+    admit(&new, &view.observed, Some(&view.desired.id), problems);
+}
+
+fn warn_of_other_root(view: &View, problems: &mut Problems) {
+    if let Some(problem) = other_root(&view.desired, &view.observed) {
+        problems.push(problem).severity = Severity::Warning;
+    }
+}
+
+fn refuse_other_root(view: &View, problems: &mut Problems) {
+    problems.0.extend(other_root(&view.desired, &view.observed));
+}
+
+fn changed_machines(view: &View, problems: &mut Problems) {
+    if view.connection_changed {
+        check_machines(&view.desired, &view.observed, &view.known, problems);
+    }
+}
+
+fn machines(view: &View, problems: &mut Problems) {
+    check_machines(&view.desired, &view.observed, &view.known, problems);
+}
+
+fn health(view: &View, problems: &mut Problems) {
+    warnings(&view.desired, &view.observed, problems);
+}
 
 /// Handles the remains of an unfinished creation with different settings. They can be removed
 /// unless the CA has already issued certificates.

@@ -1,6 +1,6 @@
 //! Warnings about problems of a CA that no apply can repair.
 
-use model::{Path, Problem, Problems};
+use model::{Problem, Problems};
 
 use super::{desired::Desired, names, observed::Observed, render};
 use crate::host::drop_in;
@@ -60,8 +60,7 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
             && let Some(drop_ins) = drop_in::overriding(unit, file)
         {
             let what = format!("CA {}", desired.name);
-            let (summary, detail) = drop_in::warning(&what, &name, &node.host, unit, &drop_ins);
-            problems.warning(Path::NONE, summary, detail);
+            problems.push(drop_in::warning(&what, &name, &node.host, unit, &drop_ins));
         }
     }
 }

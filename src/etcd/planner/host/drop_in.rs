@@ -2,6 +2,8 @@
 //! not drift. A drop-in that changes what a unit starts causes a warning, because no apply can
 //! correct it.
 
+use model::Problem;
+
 use crate::observation::facts::{FileFact, UnitFact};
 
 /// Drop-in directories that apply to all units of a type. Distributions use them.
@@ -39,28 +41,30 @@ pub(crate) fn because(unit: Option<&UnitFact>) -> String {
     format!(" ({} {verb} its unit)", drop_ins.join(" and "))
 }
 
-/// The summary and detail of the warning about an overridden unit.
+/// The warning about an overridden unit.
 pub(crate) fn warning(
     what: &str,
     name: &str,
     host: &str,
     unit: &UnitFact,
     drop_ins: &[&str],
-) -> (String, String) {
+) -> Problem {
     let user = match unit.user.as_str() {
         "" => String::new(),
         user => format!(" as {user}"),
     };
-    (
+    Problem::warning(
         format!("{what}: a drop-in overrides {name} on {host}"),
         format!(
             "Because of {}, the unit starts `{}`{user}. The provider does not manage drop-ins, so \
-             no apply will remove it.\nHint: Remove it on {host}, then run `systemctl \
-             daemon-reload` and `systemctl restart {name}`.",
+             no apply will remove it.",
             drop_ins.join(" and "),
             unit.exec_start.join("; "),
         ),
     )
+    .with_hint(format!(
+        "Remove it on {host}, then run `systemctl daemon-reload` and `systemctl restart {name}`."
+    ))
 }
 
 #[cfg(test)]

@@ -5,7 +5,10 @@ use model::Problems;
 use crate::{
     config::node::NodeConfig,
     consent::Consent,
-    lifecycle::on_hosts::{OnHosts, View, leave_command},
+    lifecycle::{
+        meaning::Meaning,
+        on_hosts::{OnHosts, View, leave_command},
+    },
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -67,25 +70,17 @@ pub struct NodeChange<'a> {
 }
 
 impl NodeChange<'_> {
-    /// Whether `machine` changes from one ID to another.
-    pub fn has_other_machine(self) -> bool {
-        self.was.machine.is_some()
-            && self.now.machine.is_some()
-            && self.was.machine != self.now.machine
-    }
-
-    /// Whether the user expects another machine or host key than the refresh did.
-    fn announces_machine(self) -> bool {
-        self.was.host_key != self.now.host_key
-            || (self.now.machine.is_some() && self.was.machine != self.now.machine)
+    /// What the change means, before any machine has been observed.
+    pub fn meaning(self) -> Meaning {
+        Meaning::of(self.was, self.now)
     }
 
     /// Whether the facts of the refresh, `known`, may not be those of the node's machine.
     pub fn needs_probe(self, known: &Observed) -> bool {
         let (was, now) = (self.was, self.now);
         (&was.host, was.port, &was.ssh_profile) != (&now.host, now.port, &now.ssh_profile)
-            || self.has_other_machine()
-            || (self.announces_machine() && known.host(self.key).is_none())
+            || self.meaning().is_replaced
+            || (self.meaning().is_announced && known.host(self.key).is_none())
     }
 
     /// Whether the node was found under both hosts. Only a fresh observation of the previous one
@@ -107,7 +102,7 @@ impl NodeChange<'_> {
     ) -> NodeIdentity {
         let (key, keeps_host) = (self.key, self.was.host == self.now.host);
         match (NodeIdentity::of(key, probed), probed.host(key)) {
-            (NodeIdentity::New, _) if keeps_host && self.announces_machine() => {
+            (NodeIdentity::New, _) if keeps_host && self.meaning().is_announced => {
                 NodeIdentity::Rebuilt
             }
             (NodeIdentity::Same, Some(host)) if !keeps_host => {
@@ -126,7 +121,7 @@ impl NodeChange<'_> {
 
 /// What an apply has to disrupt if it finds these machines empty. The last plan can run while they
 /// are still booting.
-pub fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {
+pub(crate) fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {
     let mut view = view.clone();
     for key in keys {
         view.observed.replace_machine(key, Fact::Known(HostFacts::default()));

@@ -1,11 +1,13 @@
 //! The checks, findings and steps that all resources on hosts share.
 
 pub(crate) mod admission;
+pub mod assessment;
 pub mod check;
 pub mod clock;
 pub mod creation;
 pub(crate) mod finding;
 pub mod identity;
+pub mod meaning;
 pub mod on_hosts;
 pub mod state_age;
 pub(crate) mod step;

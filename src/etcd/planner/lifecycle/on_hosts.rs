@@ -14,6 +14,7 @@ use crate::{
     lifecycle::{
         check::Stage,
         creation::{forgotten, unfinished, warn_about_resumption},
+        meaning::Meaning,
     },
     name::{Name, NodeKey},
     observation::{facts::Fact, observed::Observed},
@@ -89,12 +90,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether a node stays on the same machine. With an unchanged `host` it does, even if its
-    /// address changes.
-    fn stays(was: &Node, now: &Node) -> bool {
-        was.address == now.address || was.host == now.host
-    }
-
     /// Whether it works without this node, so that a host that does not respond quickly can be
     /// skipped.
     fn can_spare(&self, _key: &NodeKey) -> bool {
@@ -161,7 +156,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn leaving(&self, desired: &Self) -> Vec<NodeKey> {
         let stays = |(key, node): &(&NodeKey, &Node)| {
             let now = desired.nodes().get(*key);
-            now.is_some_and(|now| Self::stays(node, now))
+            now.is_some_and(|now| Meaning::of_nodes(node, now).stays)
         };
         let leaving = self.nodes().iter().filter(|node| Self::MAY_LEAVE && !stays(node));
         leaving.map(|(key, _)| key.clone()).collect()
@@ -171,7 +166,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn joining(&self, before: &Self) -> BTreeSet<NodeKey> {
         let was_there = |(key, node): &(&NodeKey, &Node)| {
             let was = before.nodes().get(*key);
-            was.is_some_and(|was| Self::stays(was, node))
+            was.is_some_and(|was| Meaning::of_nodes(was, node).stays)
         };
         let joining = self.nodes().iter().filter(|node| !was_there(node));
         joining.map(|(key, _)| key.clone()).collect()
@@ -186,6 +181,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 /// The owner name of a resource in the hosts' ledgers.
 pub fn owner<D: OnHosts>(name: &Name) -> String {
     format!("{}/{name}", D::KIND)
+}
+
+/// The name of a resource at the start of a message, such as `Cluster k8s`.
+pub fn titled<D: OnHosts>(name: &str) -> String {
+    let (first, rest) = D::WHAT.split_at(1);
+    format!("{}{rest} {name}", first.to_uppercase())
 }
 
 /// The command that removes a resource from the host it runs on, and moves its data aside.
@@ -229,11 +230,11 @@ pub struct View<D: OnHosts> {
 impl<D: OnHosts> View<D> {
     /// Whether an existing node has a new `machine`. The refresh expected the previous machine's
     /// host key, so it may have failed to observe the new one.
-    pub fn has_new_machine(&self) -> bool {
+    pub(crate) fn has_new_machine(&self) -> bool {
         let mut previous = self.before.iter().flat_map(OnHosts::nodes);
         previous.any(|(key, old)| {
             let node = self.desired.nodes().get(key);
-            node.is_some_and(|new| new.machine.is_some() && new.machine != old.machine)
+            node.is_some_and(|new| Meaning::of_nodes(old, new).is_announced)
         })
     }
 
@@ -317,7 +318,7 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
 
 /// Refuses to leave a host that the refresh could not reach, if the resource would leave something
 /// behind that must not stay.
-pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
+pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
     let mut problems = Problems::default();
     let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
         return problems;
@@ -385,7 +386,7 @@ pub(crate) fn refuse_missing_ledger_entry<D: OnHosts>(
 }
 
 /// The announced steps that remove the resource from hosts.
-pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
+pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     let Some(before) = &view.before else {
         return Vec::new();
     };
@@ -402,6 +403,8 @@ pub struct Outlook {
     pub consent: Consent,
     /// What cannot be done now, and why.
     pub blocked: Vec<String>,
+    /// The errors and warnings about these steps.
+    pub problems: Problems,
     /// The attribute, summary and detail of the error with which the apply will fail. The plan only
     /// warns, because a destroy also starts with a plan.
     pub refusal: Option<Problem>,

@@ -16,13 +16,17 @@ pub(super) static HELPERS: OnceLock<fn() -> Result<HelperSource, HelperError>> =
 /// How long the helper may wait for a slow or hung member. The host is not unreachable meanwhile.
 const SLOW_MEMBER: Duration = Duration::from_secs(25);
 
+pub(super) fn helpers() -> Result<HelperSource, Box<dyn Error>> {
+    Ok(HELPERS.get().ok_or("this build has no helper")?()?)
+}
+
 /// Prepares connections to hosts. `--user` overrides the user of a node in the state.
 pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
     let settings = ssh_settings(arguments)?;
     let user = arguments.user.clone();
     let operator = format!("the CLI with pid {}", std::process::id());
     Ok(HostAccess {
-        pool: Pool::new(HELPERS.get().ok_or("this build has no helper")?()?, &operator),
+        pool: Pool::new(helpers()?, &operator),
         route: Box::new(move |node| {
             let user = user.clone().or_else(|| node.user.clone());
             settings.target(&NodeConfig { user, ..node.clone() })

@@ -69,7 +69,7 @@ pub fn run(arguments: &[&str], helpers: Helpers) -> ExitCode {
         return fail(&definition.render_long_help().to_string(), 1);
     };
     let line = std::iter::once(BINARY).chain(arguments.iter().map(String::as_str));
-    match Arguments::try_parse_from(line).map(|parsed| execute(parsed.command, helpers)) {
+    match Arguments::try_parse_from(line).map(|parsed| execute(parsed.command)) {
         Ok(Ok(output)) => print(&output),
         Ok(Err(error)) => fail(&format!("error: {}\n", chain(&*error)), failure_code(name)),
         // `--help` and `--version`.
@@ -81,7 +81,7 @@ pub fn run(arguments: &[&str], helpers: Helpers) -> ExitCode {
     }
 }
 
-fn execute(command: Command, helpers: Helpers) -> CommandResult {
+fn execute(command: Command) -> CommandResult {
     progress::show_bars();
     match command {
         Command::Status(arguments) => status::run(&arguments),
@@ -91,7 +91,7 @@ fn execute(command: Command, helpers: Helpers) -> CommandResult {
         Command::Recover(arguments) => backups::recover::run(&arguments),
         Command::Discover(arguments) => discover::run(&arguments),
         Command::Install { directory } => {
-            Ok(install::run(directory.as_deref(), &helpers()?)?.into())
+            Ok(install::run(directory.as_deref(), &login::helpers()?)?.into())
         }
         Command::Mirror(arguments) => Ok(mirror::run(&arguments)?.into()),
         Command::Completion { shell } => Ok(completion::script(shell)?.into()),

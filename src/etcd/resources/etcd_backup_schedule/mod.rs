@@ -9,7 +9,8 @@ use model::{Attr, Path, Problems};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
-        Config, Desired, Step, View, delta_service, observed_paths, plan, service, timers,
+        Config, Desired, Step, View, delta_service, needs_other_paths, observed_paths, plan,
+        service, timers,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -52,8 +53,17 @@ impl Kind for EtcdBackupSchedule {
         config::check(values)
     }
 
-    fn check_write_only(config: &Config) -> Problems {
-        config::check_write_only(config)
+    /// Only steps need the write-only attributes.
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
+        if planned.common.reports.change_plan == change.prior.common.reports.change_plan {
+            return Problems::new();
+        }
+        let mut found = config::check_write_only(&change.config);
+        // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
+        if change.planned == change.prior {
+            found.set_severity(model::Severity::Warning);
+        }
+        found
     }
 
     fn check_configuration(config: &Config) -> Problems {
@@ -86,20 +96,17 @@ impl Kind for EtcdBackupSchedule {
         stage: Stage,
         view: &mut View,
         _config: &Config,
+        _planned: &mut Config,
         diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
-        let (Some(before), configured) = (&view.before, &view.desired) else {
-            return;
-        };
-        let needs_other_paths =
-            |key| observed_paths(before, key) != observed_paths(configured, key);
-        if configured.nodes.keys().any(needs_other_paths) {
+        if needs_other_paths(view) {
+            let configured = &view.desired;
             let request = |key: &_| Self::request(configured, key, stage);
             // The refresh has reported hosts that cannot be reached.
             let facts =
                 probe(&target.hosts, &configured.owner(), request, &mut Problems::new()).await;
-            view.answers = Observed::of(facts);
+            view.answers = Some(Observed::of(facts));
         }
     }
 

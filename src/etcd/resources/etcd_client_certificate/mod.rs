@@ -99,6 +99,7 @@ impl Kind for EtcdClientCertificate {
         stage: Stage,
         view: &mut View,
         config: &Config,
+        _planned: &mut Config,
         diagnostics: &mut Problems,
     ) {
         if stage == Stage::PlanCreation {

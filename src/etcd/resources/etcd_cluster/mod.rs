@@ -74,12 +74,13 @@ impl Kind for EtcdCluster {
         problems
     }
 
-    fn check_defaults(config: &Config) -> Problems {
-        config.check_default_version()
-    }
-
-    fn check_change(prior: &Config, planned: &Config) -> Problems {
-        restore::check_change(&prior.restore.or_default(), &planned.restore.or_default())
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
+        let (prior, planned) = (change.prior.restore.or_default(), planned.restore.or_default());
+        let mut problems = restore::check_change(&prior, &planned);
+        if change.is_creation() {
+            problems.extend(change.config.check_default_version());
+        }
+        problems
     }
 
     fn reserve(context: &Context, planned: &Config, _read: &Read<Desired>) -> Problems {
@@ -159,6 +160,7 @@ impl Kind for EtcdCluster {
         stage: Stage,
         view: &mut View,
         config: &Config,
+        planned: &mut Config,
         diagnostics: &mut Problems,
     ) {
         questions::query(target, stage, view, diagnostics).await;
@@ -171,9 +173,6 @@ impl Kind for EtcdCluster {
         if view.answers.backup.is_some() && !is_forced {
             restored::note(target.hosts.context(), config);
         }
-    }
-
-    fn set_answered(planned: &mut Config, view: &View) {
         if let Some((name, _)) = &view.answers.backup
             && !view.answers.is_backup_moving
         {

@@ -8,7 +8,8 @@ use model::{Problem, Problems};
 use planner::{
     etcd_cluster as cluster,
     etcd_cluster::{
-        Answers, ClusterState, Config, Desired, Observed, Registered, View, leftovers, names,
+        Answers, ClusterState, Config, Desired, Observed, Question, Registered, View, leftovers,
+        names, questions,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -37,27 +38,33 @@ pub(super) async fn query(
     if let Some(planned) = authorities::planned(target.hosts.context(), &target.desired.issuer) {
         view.answers.authorities = planned;
     }
-    match stage {
-        Stage::PlanCreation => {
-            offered(target, &view.observed.hosts, diagnostics).await;
-            query_leftovers(target, view).await;
-            query_access(target, view).await;
-        }
-        Stage::Creation => query_leftovers(target, view).await,
-        Stage::PlanChange => {
-            query_joining(target, view, diagnostics).await;
-            let before = view.before.as_ref();
-            let is_upgrade = before.is_some_and(|before| before.version != target.desired.version);
-            // A new host may have another architecture.
-            if is_upgrade || !view.joining.is_empty() {
-                offered(target, &view.observed.hosts, diagnostics).await;
+    // The steps of the plan depend on the facts of the hosts that the change adds.
+    let joining = check_joining::<EtcdCluster>(target, view, diagnostics).await;
+    view.joining.extend(joining.keys().cloned());
+    view.observed.hosts.extend(joining);
+    let Target { hosts, desired, .. } = target;
+    for question in questions(stage, view) {
+        match question {
+            Question::Releases => offered(target, &view.observed.hosts, diagnostics).await,
+            Question::Leftovers => query_leftovers(target, view).await,
+            Question::Access => {
+                let request = |_: &_| observe::access(desired.options.token_files(), &desired.user);
+                view.answers.access = Some(answers(target, request).await);
             }
-            query_access(target, view).await;
-            query_sizes(target, view).await;
-            query_addresses(target, view).await;
-            query_disks(target, view).await;
+            Question::Sizes => {
+                let sizes = answers(target, |key| observe::request(desired, key)).await;
+                view.answers.sizes = Some(sizes);
+            }
+            Question::Places => {
+                let mut places = answers(target, |key| observe::places(desired, key)).await;
+                peer_probe::add(hosts, desired, &mut places.hosts).await;
+                view.answers.places = Some(places);
+            }
+            Question::Disks => {
+                let (facts, _) = observe::all(hosts, desired, OBSERVE_TIMEOUT, false).await;
+                view.answers.disks = Some(Observed::of(facts));
+            }
         }
-        _ => {}
     }
 }
 
@@ -118,55 +125,6 @@ async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
         })
     });
     view.answers.left = join_all(queries).await.into_iter().collect();
-}
-
-/// Observes the directories that the data will move to.
-async fn query_disks(target: &Target<Desired>, view: &mut View) {
-    if view.before.as_ref().is_some_and(|before| before.disks != target.desired.disks) {
-        let (facts, _) = observe::all(&target.hosts, &target.desired, OBSERVE_TIMEOUT, false).await;
-        view.answers.disks = Observed::of(facts);
-    }
-}
-
-/// Adds the facts of the hosts that the change adds. The steps of the plan depend on them.
-async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Problems) {
-    let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
-    view.joining.extend(facts.keys().cloned());
-    view.observed.hosts.extend(facts);
-}
-
-/// Observes the files that a new `auth-token` names or a new user must read, and that user. For a
-/// creation, the user is part of the main observation.
-async fn query_access(target: &Target<Desired>, view: &mut View) {
-    let files = |desired: &Desired| desired.options.token_files();
-    let (before, desired) = (view.before.as_ref(), &target.desired);
-    let has_new_files = !files(desired).is_empty() && before.map(files) != Some(files(desired));
-    let is_moved = before.is_some_and(|before| before.user != desired.user);
-    if has_new_files || is_moved {
-        let request = |_: &_| observe::access(files(desired), &desired.user);
-        view.answers.access = answers(target, request).await;
-    }
-}
-
-/// Queries the current database sizes when their limit may shrink. The sizes that the refresh
-/// stored may date from the last change.
-async fn query_sizes(target: &Target<Desired>, view: &mut View) {
-    let desired = &target.desired;
-    let before = view.before.as_ref();
-    if before.is_some_and(|before| desired.quota_bytes() < before.quota_bytes()) {
-        view.answers.sizes = answers(target, |key| observe::request(desired, key)).await;
-    }
-}
-
-/// Checks the new ports and addresses of members that stay on their hosts.
-async fn query_addresses(target: &Target<Desired>, view: &mut View) {
-    let desired = &target.desired;
-    let before = view.before.as_ref();
-    let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
-    if has_other_ports || !desired.change.former_places.is_empty() {
-        view.answers.places = answers(target, |key| observe::places(desired, key)).await;
-        peer_probe::add(&target.hosts, desired, &mut view.answers.places.hosts).await;
-    }
 }
 
 /// The responses of the hosts that are reachable.

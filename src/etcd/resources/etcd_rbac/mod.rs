@@ -16,7 +16,7 @@ use planner::{
     },
 };
 use runtime::{
-    computed::{self, report},
+    computed::report,
     diagnostics,
     setup::{not_read, ready},
 };
@@ -136,7 +136,7 @@ impl Resource<Config> for EtcdRbac {
         }
         let mut diagnostics = problems;
         if !change.is_creation() && planned.reports.change_plan.is_unknown() {
-            computed::list_steps(&what, &steps, &mut diagnostics);
+            planner::lifecycle::assessment::list_steps(&what, &steps, &mut diagnostics);
         }
         Plan { planned, private: change.private, identity: change.identity, diagnostics }
     }

@@ -22,6 +22,7 @@ use planner::{
     release::checksums::Archives,
 };
 use runtime::executor::Limits;
+use tf_plugin::provider::Change;
 
 use crate::{
     clock,
@@ -48,9 +49,9 @@ impl Kind for EtcdStepCa {
         config::read(values, archives, diagnostics)
     }
 
-    fn check_change(prior: &Config, planned: &Config) -> Problems {
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
         let restore = |values: &Config| values.restore.or_default().into();
-        crate::restore::check_change(&restore(prior), &restore(planned))
+        crate::restore::check_change(&restore(&change.prior), &restore(planned))
     }
 
     fn check_configuration(config: &Config) -> Problems {
@@ -85,6 +86,7 @@ impl Kind for EtcdStepCa {
         stage: Stage,
         view: &mut View<Desired>,
         config: &Config,
+        _planned: &mut Config,
         diagnostics: &mut Problems,
     ) {
         authorities::note(target.hosts.context(), &view.desired);

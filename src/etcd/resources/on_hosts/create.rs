@@ -112,7 +112,9 @@ async fn admitted<K: Kind>(
         view.observed = view.observed.with_revoked(&known.revoked());
     }
     let mut found = Problems::new();
-    K::query(target, Stage::Creation, &mut view, &change.config, &mut found).await;
+    // The state gets what the run has observed instead.
+    let planned = &mut change.planned.clone();
+    K::query(target, Stage::Creation, &mut view, &change.config, planned, &mut found).await;
     found.extend(K::Desired::check(Stage::Creation, &view));
     if found.has_errors() {
         return Err(found.errors());

@@ -93,7 +93,7 @@ impl<K: Kind> Machines<K> {
                 }
                 NodeIdentity::Rebuilt => machines.known.replace_machine(key, fact.clone()),
                 NodeIdentity::Same | NodeIdentity::Unknown
-                    if change.has_other_machine() && was.host == now.host =>
+                    if change.meaning().is_replaced && was.host == now.host =>
                 {
                     machines.pending.push(key.clone());
                 }

@@ -25,7 +25,7 @@ use planner::{
     etcd_cluster::names,
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, View, titled},
     },
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
@@ -102,13 +102,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
-    /// Warns about defaults that a new resource gets, and that the user should choose.
-    fn check_defaults(_config: &Self::Config) -> Problems {
-        Problems::new()
-    }
-
-    /// Problems with values that differ from the prior state, even if others are unknown.
-    fn check_change(_prior: &Self::Config, _planned: &Self::Config) -> Problems {
+    /// Checks a finished plan, of which some values may be unknown, against the prior state and the
+    /// configuration.
+    fn check_plan(_change: &Change<Self::Config>, _planned: &Self::Config) -> Problems {
         Problems::new()
     }
 
@@ -119,12 +115,6 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         _planned: &Self::Config,
         _read: &Read<Self::Desired>,
     ) -> Problems {
-        Problems::new()
-    }
-
-    /// Problems with write-only attributes, which only the configuration has. Checked when a plan
-    /// has steps.
-    fn check_write_only(_config: &Self::Config) -> Problems {
         Problems::new()
     }
 
@@ -175,19 +165,16 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         (<Self::Desired as OnHosts>::Answers::default(), Problems::new())
     }
 
-    /// Runs this resource's additional queries before a creation or the plan of a change.
+    /// Runs this resource's additional queries before a creation or the plan of a change, and sets
+    /// the planned attributes that depend on them.
     async fn query(
         target: &Target<Self::Desired>,
-        _stage: Stage,
+        stage: Stage,
         view: &mut View<Self::Desired>,
-        _config: &Self::Config,
+        config: &Self::Config,
+        planned: &mut Self::Config,
         diagnostics: &mut Problems,
-    ) {
-        check_joining::<Self>(target, view, diagnostics).await;
-    }
-
-    /// Plans the attributes that depend on those queries.
-    fn set_answered(_planned: &mut Self::Config, _view: &View<Self::Desired>) {}
+    );
 
     /// Performs steps on the hosts until none is left.
     async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult;
@@ -317,12 +304,6 @@ pub(crate) async fn observe_all<K: Kind>(
     });
     let failure = failures.into_iter().next().or_else(|| unobserved.map(HostError::NotYet));
     Ok((Observed::of(facts), failure))
-}
-
-/// The name of a resource at the start of a message, such as `Cluster k8s`.
-fn titled<D: OnHosts>(name: &str) -> String {
-    let (first, rest) = D::WHAT.split_at(1);
-    format!("{}{rest} {name}", first.to_uppercase())
 }
 
 /// Adds what the apply has learned about the link to the hosts.

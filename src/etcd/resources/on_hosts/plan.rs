@@ -6,14 +6,14 @@ use planner::{
     config::reports::Reports,
     consent::Consent,
     lifecycle::{
+        assessment::Update,
         check::Stage,
         clock,
-        identity::consent_if_rebuilt,
-        on_hosts::{OnHosts, View, check_departures, departures, leave_command},
+        on_hosts::{OnHosts, View, leave_command},
     },
     observation::{generation::Generation, observed::Observed},
 };
-use runtime::{computed, diagnostics, setup::ready};
+use runtime::{computed, setup::ready};
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
@@ -40,7 +40,6 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
     let read = K::read(&planned, &archives, &mut diagnostics);
     let mut diagnostics = diagnostics.errors();
     diagnostics.extend(K::check(&planned, &archives));
-    diagnostics.extend(K::check_change(&change.prior, &planned));
     creation::note::<K::Desired>(setup, stored);
     let mut private = change.private.clone();
     if change.is_creation() {
@@ -49,9 +48,6 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
             diagnostics.extend(protected);
         } else {
             plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
-            if !diagnostics.has_errors() {
-                diagnostics.extend(K::check_defaults(&change.config));
-            }
         }
     } else {
         match Observed::load(&change.private) {
@@ -82,14 +78,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
             }
         }
     }
-    if planned.common().reports.change_plan != stored.reports.change_plan {
-        let mut found = K::check_write_only(&change.config);
-        // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
-        if change.planned == change.prior {
-            found.set_severity(model::Severity::Warning);
-        }
-        diagnostics.extend(found);
-    }
+    diagnostics.extend(K::check_plan(&change, &planned));
     let identity = identity::of(planned.common());
     Plan { planned, private, identity, diagnostics }
 }
@@ -136,17 +125,16 @@ async fn preview_creation<K: Kind>(
     planned.common_mut().reports.announce(&Reports::default(), desired.announce_creation());
     let mut view = View::of(desired.clone(), Observed::default());
     if let Some(target) = target::<K>(setup, read, desired, diagnostics) {
-        observe::<K>(&target, config, &mut view, diagnostics).await;
+        observe::<K>(&target, config, planned, &mut view, diagnostics).await;
     }
-    K::set_answered(planned, &view);
-    let problems = K::Desired::check(Stage::PlanCreation, &view);
-    diagnostics.extend(problems);
+    diagnostics.extend(K::Desired::check(Stage::PlanCreation, &view));
 }
 
 /// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
 async fn observe<K: Kind>(
     target: &Target<K::Desired>,
     config: &K::Config,
+    planned: &mut K::Config,
     view: &mut View<K::Desired>,
     diagnostics: &mut Problems,
 ) {
@@ -173,10 +161,11 @@ async fn observe<K: Kind>(
     diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     view.answers = answers;
     diagnostics.extend(warnings);
-    K::query(target, Stage::PlanCreation, view, config, diagnostics).await;
+    K::query(target, Stage::PlanCreation, view, config, planned, diagnostics).await;
 }
 
-/// Plans an update, and returns the disruptions that it announces.
+/// Observes what the plan of an update needs, and copies the planner's assessment. Returns the
+/// disruptions that it announces.
 async fn plan_change<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
@@ -254,59 +243,28 @@ async fn plan_change<K: Kind>(
             !former.any(|(_, former)| former == port)
         });
         creation::take_ports(&target.hosts, &ports, diagnostics);
-        K::query(&target, Stage::PlanChange, &mut view, &change.config, diagnostics).await;
+        K::query(&target, Stage::PlanChange, &mut view, &change.config, planned, diagnostics).await;
     }
-    K::set_answered(planned, &view);
-    let problems = K::Desired::check(Stage::PlanChange, &view);
-    diagnostics.extend(problems);
     K::set_derived(planned, desired);
-    if !forgets_unreachable {
-        diagnostics.extend(check_departures(&view));
+    let reports = &prior.common().reports;
+    let update = Update {
+        view,
+        pending: machines.pending,
+        has_drift: reports.has_drift(),
+        changes_state: planned != prior,
+        forgets_unreachable,
+    };
+    let assessment = update.assess();
+    diagnostics.extend(assessment.problems);
+    let planned = &mut planned.common_mut().reports;
+    if let Some(steps) = assessment.steps {
+        planned.announce(reports, steps);
     }
-    let mut outlook = K::Desired::outlook(&view);
-    let departures = departures(&view);
-    let place = if K::Desired::LEAVES_LAST { outlook.steps.len() } else { 0 };
-    outlook.steps.splice(place..place, departures);
-    if let Some(warning) = outlook.refusal {
-        // The apply will fail with this refusal.
-        planned.common_mut().reports.status = Attr::unknown();
-
-        diagnostics.push(warning);
-        return Consent::default();
+    if assessment.are_steps_open {
+        planned.change_plan = Attr::unknown();
     }
-    let has_drift = prior.common().reports.has_drift();
-    let has_steps = !outlook.steps.is_empty() || has_drift;
-    let what = titled::<K::Desired>(desired.name().as_str());
-    if has_steps {
-        if !machines.pending.is_empty() {
-            computed::list_steps(&what, &outlook.steps, diagnostics);
-        }
-        planned.common_mut().reports.announce(&prior.common().reports, outlook.steps);
+    if assessment.is_status_unknown {
+        planned.status = Attr::unknown();
     }
-    if !machines.pending.is_empty() {
-        outlook.consent.extend(consent_if_rebuilt(&view, &machines.pending));
-        planned.common_mut().reports.change_plan = Attr::unknown();
-        let detail = "A node has a new machine, which has not been observed yet. If the apply \
-                      finds an empty machine, it installs the node there again. The plan cannot \
-                      list those steps.";
-        diagnostics.warning(Path::NONE, format!("{what}: a machine may be replaced"), detail);
-    }
-    // The refreshed status describes the prior configuration, even if an interrupted apply left no
-    // steps.
-    let is_changed =
-        view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
-    // An apply that reaches a host by a new route reports the status that it finds there.
-    if has_steps || view.connection_changed || is_changed {
-        planned.common_mut().reports.status = Attr::unknown();
-    }
-    if has_drift || planned != prior {
-        for reason in outlook.blocked {
-            diagnostics.warning(
-                Path::NONE,
-                format!("{what}: part of the change is blocked"),
-                diagnostics::sentence(&reason),
-            );
-        }
-    }
-    outlook.consent
+    assessment.consent
 }

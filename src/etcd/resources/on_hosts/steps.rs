@@ -69,10 +69,10 @@ impl<K: Steps> Work for StepRunner<'_, K> {
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // Apply the change to reachable hosts before waiting for the rest, so that a dead host
         // delays no other.
-        let warn_about_resumption = self.is_first.swap(false, Ordering::Relaxed)
+        let skips_unreachable_hosts = self.is_first.swap(false, Ordering::Relaxed)
             && announced.is_some()
             && !steps.is_empty();
-        if let Some(error) = failure.filter(|_| !warn_about_resumption) {
+        if let Some(error) = failure.filter(|_| !skips_unreachable_hosts) {
             return Err(error);
         }
         *held(&self.last) = observed;

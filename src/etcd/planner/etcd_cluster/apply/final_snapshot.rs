@@ -1,7 +1,7 @@
 //! When a destroy may proceed with the final snapshot of an earlier, interrupted destroy.
 
 use crate::{
-    backup::{BackupName, FINAL_NAME, Listed, complete},
+    backup::{BackupName, Catalogue, FINAL_NAME, Listed},
     observation::observed::Observed,
 };
 
@@ -15,10 +15,8 @@ pub fn needs_new_final_snapshot(observed: &Observed) -> bool {
 
 /// The newest acceptable final snapshot of the cluster with this ID.
 pub fn earlier_final_snapshot(files: &[Listed], id: &str, now_s: i64) -> Option<BackupName> {
-    let mut names = complete(files).into_iter().map(|(name, _)| name);
-    names.find(|name| {
-        name.cluster_id == id && name.schedule == FINAL_NAME && name.taken_s >= now_s - MAX_AGE_S
-    })
+    let newest = Catalogue::new(files.to_vec(), None).newest(id, FINAL_NAME).cloned();
+    newest.filter(|name| name.taken_s >= now_s - MAX_AGE_S)
 }
 
 #[cfg(test)]

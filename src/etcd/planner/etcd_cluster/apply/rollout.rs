@@ -10,7 +10,7 @@ use crate::{
         phases::{
             plan::stages,
             table::ROLLBACKS,
-            transitions::stage::{Failure, Halt, Next, Progress, Stages, Target, Task},
+            transitions::stage::{Convergence, Failure, Halt, Next, Progress, Stages, Task},
         },
     },
     lifecycle::on_hosts::View,
@@ -27,7 +27,7 @@ pub struct Rollout<'a> {
     /// The machines that the nodes were observed on.
     machines: Observed,
     /// The target of the current task, if it has one.
-    target: Option<Box<Target>>,
+    target: Option<Box<Convergence>>,
     has_failed: bool,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Rollout<'a> {
         if let Some(rollback) = self.target.as_ref().and_then(|target| target.rollback.clone()) {
             announced.get_or_insert_default().extend(rollback);
         }
-        Run { machines: self.machines.clone(), announced }
+        Run::new(self.machines.clone(), announced)
     }
 
     /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next
@@ -78,7 +78,7 @@ impl<'a> Rollout<'a> {
             return;
         }
         let progress = &progress(self.view, self.consent.as_ref(), observed);
-        let undo = |target: &Target| -> Vec<_> {
+        let undo = |target: &Convergence| -> Vec<_> {
             ROLLBACKS.iter().flat_map(|rollback| rollback(progress, target, failure)).collect()
         };
         self.stages = self.target.as_deref().into_iter().flat_map(undo).collect();

@@ -1,5 +1,7 @@
 //! Plans the next wave of an apply, and checks that it may run.
 
+use std::time::Duration;
+
 use model::Problem;
 
 use crate::{
@@ -8,29 +10,97 @@ use crate::{
         blocker::{Blocker, sentences},
         change::Desired,
         lint::check_safety,
-        phases::plan::{plan, plan_without_ca},
+        phases::{
+            operation::remaining_after,
+            plan::{plan, plan_without_ca},
+        },
         plan::Plan,
         preflight::hosts::lost_ledger::forgotten,
+        spec::trust::Trust,
         state::{cluster::ClusterState, hosts::machines::wrong_machine, status::status},
         step::Step,
     },
+    name::NodeKey,
     observation::{facts::Fact, observed::Observed},
 };
+
+/// How long members may be without a leader after a step of the change itself. Elections take
+/// seconds.
+const ELECTION: Duration = Duration::from_secs(30);
+
+/// Why a blocked plan is worth repeating, `elapsed` after a step has changed something. A restart
+/// causes an election, and opens a port between the probes of two hosts.
+pub fn transient_fault(
+    plan: &Plan,
+    observed: &Observed,
+    elapsed: Duration,
+) -> Option<&'static str> {
+    match plan.blocked[..] {
+        _ if elapsed >= ELECTION => None,
+        _ if observed.members().is_none() => Some("no member reports a quorum yet"),
+        [Blocker::PeerPortRejected { .. }] => Some("a restarted member is not reachable yet"),
+        _ => None,
+    }
+}
+
+/// Whether a member exits because it was removed, which only the restored quorum can report. The
+/// next plan rejoins it, so nothing should wait for it.
+pub fn awaits_rejoin(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    state.desired.trust != Trust::Kept && state.absent().contains(&key)
+}
 
 /// A change in progress.
 #[derive(Clone, Debug)]
 pub struct Run {
     /// The machines that the change started on.
-    pub machines: Observed,
+    machines: Observed,
     /// The disruptions that the plan announced; `None` while the cluster is being created.
-    pub announced: Option<Consent>,
+    pub(super) announced: Option<Consent>,
+    completed: Vec<Step>,
+    /// An apply compacts the history at most once, in all its stages.
+    has_compacted: bool,
+    /// Signing has failed, so steps that need no certificate come first.
+    is_ca_unavailable: bool,
 }
 
 impl Run {
+    /// A change that starts on `machines`. A creation has no consent, and needs none.
+    pub fn new(machines: Observed, announced: Option<Consent>) -> Self {
+        let completed = Vec::new();
+        Self { machines, announced, completed, has_compacted: false, is_ca_unavailable: false }
+    }
+
+    /// This run as the stage that follows `previous`.
+    #[must_use]
+    pub fn after(self, previous: &Self) -> Self {
+        Self { has_compacted: previous.has_compacted, ..self }
+    }
+
+    /// Whether the cluster is being created.
+    pub fn is_creation(&self) -> bool {
+        self.announced.is_none()
+    }
+
+    /// Records that a step has succeeded.
+    pub fn complete(&mut self, step: &Step) {
+        self.has_compacted |= matches!(step, Step::Compact { .. });
+        self.completed.push(step.clone());
+    }
+
+    /// Records that the CA has failed to sign.
+    pub fn lose_ca(&mut self) {
+        self.is_ca_unavailable = true;
+    }
+
+    /// Whether a certificate should wait for steps that need no CA.
+    pub fn defers_signing(&self, desired: &Desired, observed: &Observed) -> bool {
+        self.is_ca_unavailable && !plan_without_ca(desired, observed).steps.is_empty()
+    }
+
     /// Whether every host must be observed first. During a creation, a missing host would never get
     /// its member.
     pub fn needs_every_host(&self, observed: &Observed) -> bool {
-        self.announced.is_none() && !observed.bootstrapped()
+        self.is_creation() && !observed.bootstrapped()
     }
 
     /// Whether a node's `next` step may run while `running` has not finished. A new cluster's
@@ -39,31 +109,26 @@ impl Run {
     pub fn may_overlap(&self, observed: &Observed, running: &Step, next: &Step) -> bool {
         matches!(running, Step::InstallBinaries { .. })
             && matches!(next, Step::IssueCertificate { .. })
-            && self.announced.is_none()
+            && self.is_creation()
             && !observed.bootstrapped()
     }
 
-    /// Plans the remaining steps. If the CA failed to sign (`is_ca_unavailable`), steps that need
-    /// no certificate come first.
+    /// Plans the remaining steps.
     ///
     /// # Errors
     /// The cluster is in a state that an operator must resolve.
-    pub fn next(
-        &self,
-        desired: &Desired,
-        observed: &Observed,
-        is_ca_unavailable: bool,
-    ) -> Result<Plan, Problem> {
+    pub fn next(&self, desired: &Desired, observed: &Observed) -> Result<Plan, Problem> {
+        let desired = &remaining_after(desired, &self.completed);
         self.check_hosts(desired, observed)?;
         let observed = &self.without_ungranted_history(observed);
-        let rest = is_ca_unavailable.then(|| plan_without_ca(desired, observed));
+        let rest = self.is_ca_unavailable.then(|| plan_without_ca(desired, observed));
         let rest = rest.filter(|plan| !plan.steps.is_empty());
         let mut plan = match rest {
             Some(rest) => rest,
             None if desired.is_leaving_its_ca() => plan_without_ca(desired, observed),
             None => plan(desired, observed),
         };
-        if self.announced.is_none() {
+        if self.is_creation() {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
@@ -71,23 +136,12 @@ impl Run {
         self.check_consent(desired, observed, plan)
     }
 
-    /// The guards for the rest of an apply that has compacted the history, which it does at most
-    /// once.
-    #[must_use]
-    pub fn after_compaction(&self) -> Self {
-        let mut run = self.clone();
-        if let Some(announced) = &mut run.announced {
-            announced.revoke(&Disruption::Compact);
-        }
-        run
-    }
-
     /// Hides the history unless it may be compacted. Every deletion adds history, which must not
     /// stop other repairs.
     fn without_ungranted_history(&self, observed: &Observed) -> Observed {
         let announced = self.announced.as_ref();
-        let is_granted =
-            announced.is_some_and(|consent| consent.grant(&Disruption::Compact).is_some());
+        let is_granted = !self.has_compacted
+            && announced.is_some_and(|consent| consent.grant(&Disruption::Compact).is_some());
         let mut observed = observed.clone();
         for etcd in observed.answers_mut() {
             etcd.has_history &= is_granted;
@@ -193,11 +247,10 @@ mod tests {
     };
 
     fn run(announced: Option<&[&Step]>) -> Run {
-        Run {
-            machines: Observed::default(),
-            announced: announced
-                .map(|steps| steps.iter().filter_map(|step| step.grant()).collect()),
-        }
+        Run::new(
+            Observed::default(),
+            announced.map(|steps| steps.iter().filter_map(|step| step.grant()).collect()),
+        )
     }
 
     #[test]
@@ -220,16 +273,16 @@ mod tests {
         let desired = desired(3);
         let mut facts = observed(&desired);
         stop(&mut facts, "2");
-        assert!(run(Some(&[])).next(&desired, &facts, false).is_ok());
+        assert!(run(Some(&[])).next(&desired, &facts).is_ok());
         lose_data(&desired, &mut facts, "3");
         let mut facts = observed(&desired);
         lose_data(&desired, &mut facts, "3");
-        let plan = run(None).next(&desired, &facts, false).expect("a plan");
+        let plan = run(None).next(&desired, &facts).expect("a plan");
         let step = &plan.steps[0];
-        let refused = run(Some(&[])).next(&desired, &facts, false);
+        let refused = run(Some(&[])).next(&desired, &facts);
         let refused = refused.expect_err("the step was not announced");
         assert!(refused.cause.contains(&step.to_string()), "{refused:?}");
-        assert!(run(Some(&[step])).next(&desired, &facts, false).is_ok());
+        assert!(run(Some(&[step])).next(&desired, &facts).is_ok());
     }
 
     #[test]
@@ -283,7 +336,7 @@ mod tests {
             host_mut(&mut facts, node).owner = None;
             host_mut(&mut facts, node).files.clear();
         }
-        let refused = run(Some(&[])).next(&desired, &facts, false);
+        let refused = run(Some(&[])).next(&desired, &facts);
         let refused = refused.expect_err("it may be another disk");
         assert!(refused.cause.starts_with("no reachable host"), "{refused:?}");
         assert!(run(None).needs_every_host(&facts));
@@ -354,11 +407,13 @@ mod tests {
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
         }
-        let first = |run: &Run| run.next(&desired, &facts, false).expect("a plan").wave();
+        let first = |run: &Run| run.next(&desired, &facts).expect("a plan").wave();
         let compact = Step::Compact { node: key("1") };
         let granted = run(Some(&[&compact]));
         assert_eq!(first(&granted), [compact]);
-        for guards in [run(Some(&[])), granted.after_compaction()] {
+        let mut compacted = granted.clone();
+        compacted.complete(&first(&granted)[0]);
+        for guards in [run(Some(&[])), granted.after(&compacted), compacted] {
             let nodes = vec![key("3")];
             assert!(first(&guards).contains(&Step::StartMembers { nodes }));
         }

@@ -8,6 +8,7 @@ use crate::{
         Desired,
         former::{Former, FormerPlace},
     },
+    lifecycle::meaning::Meaning,
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -78,7 +79,7 @@ pub(crate) fn staying<'a>(
         let now = desired.nodes.get(key)?;
         Some((key, was, now))
     });
-    nodes.filter(|(_, was, now)| Desired::stays(was, now))
+    nodes.filter(|(_, was, now)| Meaning::of_nodes(was, now).stays)
 }
 
 /// The configuration `before`, with the nodes in `keys` taken from the new configuration.

@@ -38,7 +38,7 @@ pub(super) fn prepared(
     for data in desired.paths(key).directories() {
         match host.files.get(&data) {
             None => {
-                found.push(drifted(format!("data directory {data} is missing"), Remedy::Prepare))
+                found.push(drifted(format!("data directory {data} is missing"), Remedy::Prepare));
             }
             Some(fact) if !fact.misowned_path.is_empty() => found.push(drifted(
                 format!(

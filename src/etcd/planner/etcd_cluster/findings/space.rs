@@ -61,9 +61,8 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     if !has_room(size) {
         // A member updates its figure at its next commit, which the alarm can postpone
         // indefinitely. All have the same keys.
-        let voters = state
-            .statuses()
-            .filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
+        let voters =
+            state.statuses().filter(|etcd| !alarms.is_empty() && etcd.health().is_healthy());
         let used = voters
             .map(|etcd| etcd.database_used_bytes)
             .filter(|bytes| *bytes > 0)

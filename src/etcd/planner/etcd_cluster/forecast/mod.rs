@@ -19,6 +19,7 @@ use crate::{
                 stage::{Halt, Next, Progress, Task},
             },
         },
+        plan::Plan,
         state::{
             cluster::ClusterState,
             inputs::membership::{Standing, standing},
@@ -39,10 +40,25 @@ pub(crate) struct Forecast {
     pub(crate) lines: Vec<String>,
     /// What blocks the first stage that is blocked.
     pub(crate) blocked: Vec<Blocker>,
+    /// Each walk of the phase table, in order.
+    pub(crate) walks: Vec<Walk>,
     /// Why the desired version cannot be reached.
     pub(crate) no_version_path: Option<Problem>,
     /// The summary of a scale-up and its new nodes, until the first of them joins.
     scale_up: Option<(String, Vec<NodeKey>)>,
+}
+
+/// The plan for one stage, and the facts that it starts from.
+pub(crate) struct Walk {
+    stage: Desired,
+    facts: Observed,
+    pub(crate) plan: Plan,
+}
+
+impl Walk {
+    pub(crate) fn state(&self) -> ClusterState<'_> {
+        ClusterState::new(&self.stage, &self.facts)
+    }
 }
 
 impl Forecast {
@@ -103,9 +119,10 @@ impl Forecast {
         // every stage.
         plan.steps.retain(|step| !(prepares_host(step) && self.steps.contains(step)));
         if self.blocked.is_empty() {
-            self.blocked = std::mem::take(&mut plan.blocked);
+            self.blocked.clone_from(&plan.blocked);
         }
-        self.add(plan.steps);
+        self.add(plan.steps.clone());
+        self.walks.push(Walk { stage: stage.clone(), facts: facts.clone(), plan });
     }
 
     /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries

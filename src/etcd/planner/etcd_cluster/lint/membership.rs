@@ -17,8 +17,8 @@ pub(super) fn add_learner(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'st
     discard(evidence, node).or_else(|| has_learner.then_some("there is a learner already"))
 }
 
-pub(super) fn promote(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
-    evidence.entry(id).is_none().then_some("its member is not in the list")
+pub(super) fn promote(evidence: Evidence<'_>, id: Option<u64>) -> Option<&'static str> {
+    id.and_then(|id| evidence.entry(id)).is_none().then_some("its member is not in the list")
 }
 
 /// Some releases clear the learner flag when a peer URL is updated.

@@ -32,7 +32,7 @@ fn restart() -> Step {
 }
 
 fn promote(member_id: u64) -> Step {
-    Step::PromoteLearner { node: key("2"), member_id }
+    Step::PromoteLearner { node: key("2"), member_id: Some(member_id) }
 }
 
 fn remove(member_id: u64) -> Step {

@@ -24,11 +24,6 @@ pub(crate) fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
     plan_with(desired, observed, Ca::Unavailable)
 }
 
-/// Whether steps that need no certificate are left. They go first while the CA cannot sign.
-pub fn has_work_without_ca(desired: &Desired, observed: &Observed) -> bool {
-    !plan_without_ca(desired, observed).steps.is_empty()
-}
-
 pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan {
     let state = ClusterState::new(desired, observed);
     if ca == Ca::Unavailable && !state.is_bootstrapped() {

@@ -72,7 +72,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
         if state.manifest(key).is_none() {
             match Origin::find(state.desired, key, host) {
                 Ok(Origin { unit, .. }) => {
-                    plan.steps.push(Step::KeepCertificates { node: node(), unit })
+                    plan.steps.push(Step::KeepCertificates { node: node(), unit });
                 }
                 Err(Problem { cause: why, .. }) => {
                     plan.blocked

@@ -68,8 +68,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
             if let Some(unit) = host.units.get(&name)
                 && let Some(drop_ins) = drop_in::overriding(unit, file)
             {
-                let (summary, detail) = drop_in::warning(&what, &name, &node.host, unit, &drop_ins);
-                problems.warning(Path::NONE, summary, detail);
+                problems.push(drop_in::warning(&what, &name, &node.host, unit, &drop_ins));
             }
         }
         for (role, stem) in Role::ALL.iter().zip(&renewals) {
@@ -236,22 +235,27 @@ fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
 fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     for (id, kind) in raised(state) {
         let who = alarm_source(state, id);
-        let detail = match kind.as_str() {
-            "NOSPACE" => {
+        let (cause, hint) = match kind.as_str() {
+            "NOSPACE" => (
                 "The database has reached its quota, and the cluster rejects all writes except \
-                 deletions.\nHint: Apply. The apply compacts the history if necessary, defragments \
-                 the members and disarms the alarm. If the alarm remains, raise \
-                 quota_backend_bytes or delete keys, and apply again."
+                 deletions.",
+                "Apply. The apply compacts the history if necessary, defragments the members and \
+                 disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete \
+                 keys, and apply again.",
+            ),
+            "CORRUPT" => (
+                "The members' data is inconsistent, and the cluster rejects writes.",
+                "If all members respond and a quorum of them has the same data, an apply rebuilds \
+                 the others. Otherwise, see \"A member has corrupt data\" in the guide \"Disaster \
+                 recovery\".",
+            ),
+            _ => {
+                ("This provider does not know that alarm.", "Run `etcdctl alarm list` for details.")
             }
-            "CORRUPT" => {
-                "The members' data is inconsistent, and the cluster rejects writes.\nHint: If all \
-                 members respond and a quorum of them has the same data, an apply rebuilds the \
-                 others. Otherwise, see \"A member has corrupt data\" in the guide \"Disaster \
-                 recovery\"."
-            }
-            _ => "Hint: Run `etcdctl alarm list` for details.",
         };
-        problems.warning(Path::NONE, format!("{what}: {who} raised the alarm {kind}"), detail);
+        problems
+            .warning(Path::NONE, format!("{what}: {who} raised the alarm {kind}"), cause)
+            .hint(hint);
     }
 }
 

@@ -34,6 +34,7 @@ use crate::{
             upkeep::stale_copies,
         },
     },
+    lifecycle::meaning::Meaning,
     name::NodeKey,
     observation::facts::{EtcdFact, HostFacts},
     release::version,
@@ -436,24 +437,23 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     let hint = "First apply the removal of take_over on its own, then make this change. Nothing \
                 was changed.";
     problems.reject_combined_changes("take_over", hint, others);
-    problems.warning(
-        place,
-        format!("Members of {name} will switch to certificates from {}", desired.issuer.name),
-        match desired.client_names {
-            ClientNames::Verified => {
-                "After this apply, members accept only certificates from that CA that have the \
-                 cluster's client name.\nHint: Before you apply, add its root certificate to every \
-                 client's trust bundle and give each client a certificate from it, for example \
-                 with etcd_client_certificate."
-            }
-            ClientNames::Any => {
-                "After this apply, members accept only certificates from that CA. If it took over \
-                 the previous tool's CA, and that CA also signed the server certificates, clients \
-                 need no change.\nHint: Check that server_sans has every additional name that \
-                 clients connect to."
-            }
-        },
-    );
+    let (cause, hint) = match desired.client_names {
+        ClientNames::Verified => (
+            "After this apply, members accept only certificates from that CA that have the \
+             cluster's client name.",
+            "Before you apply, add its root certificate to every client's trust bundle and give \
+             each client a certificate from it, for example with etcd_client_certificate.",
+        ),
+        ClientNames::Any => (
+            "After this apply, members accept only certificates from that CA. If it took over the \
+             previous tool's CA, and that CA also signed the server certificates, clients need no \
+             change.",
+            "Check that server_sans has every additional name that clients connect to.",
+        ),
+    };
+    let summary =
+        format!("Members of {name} will switch to certificates from {}", desired.issuer.name);
+    problems.warning(place, summary, cause).hint(hint);
 }
 
 /// Refuses the changes that need new certificates while `take_over` stays set.
@@ -492,7 +492,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
     }
     let joins = desired.nodes.iter().find(|(key, node)| {
         let before = prior.nodes.get(key);
-        before.is_none_or(|before| before.host != node.host && before.address != node.address)
+        before.is_none_or(|before| !Meaning::of_nodes(before, node).stays)
     });
     if let Some((key, _)) = joins {
         problems

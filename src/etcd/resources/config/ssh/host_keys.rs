@@ -8,6 +8,7 @@ use planner::config::{
     node::NodeConfig,
     nodes::{NODES, Nodes},
 };
+use planner::lifecycle::meaning::Meaning;
 use runtime::diagnostics;
 
 use super::{Logins, access::Access};
@@ -65,7 +66,7 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Ma
     };
     map_of(nodes.iter().filter_map(|(key, node)| {
         logins.first_use(node)?;
-        let stays = prior.nodes.get(key).is_some_and(|old| is_same_machine(old, node));
+        let stays = prior.nodes.get(key).is_some_and(|old| Meaning::of(old, node).keeps_pin);
         let kept = pinned(pins, key).filter(|_| stays);
         Some((key.clone(), kept.map_or_else(Attr::unknown, Attr::from)))
     }))
@@ -77,7 +78,8 @@ pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Problems
     let mut diagnostics = Problems::new();
     for (key, old) in &prior.entries {
         let new = planned.get(key);
-        let stays = new.is_some_and(|new| new.host_key.is_none() && is_same_machine(old, new));
+        let stays =
+            new.is_some_and(|new| new.host_key.is_none() && Meaning::of(old, new).keeps_pin);
         let mismatch = logins.first_use(old).and_then(|first_use| first_use.mismatch());
         if let Some(error) = mismatch.filter(|_| stays) {
             let summary = format!("The host key of {} has changed", old.host);
@@ -91,15 +93,6 @@ pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Problems
         }
     }
     diagnostics
-}
-
-/// Setting `machine` to a new value resets a pin; removing it does not.
-fn is_same_machine(old: &NodeConfig, new: &NodeConfig) -> bool {
-    match new.machine {
-        Some(_) => old.machine == new.machine,
-        // Tunnels reach several machines under one name.
-        None => old.host == new.host && (old.port == new.port || old.address == new.address),
-    }
 }
 
 fn map_of(entries: impl Iterator<Item = (String, Attr<String>)>) -> Map<String> {

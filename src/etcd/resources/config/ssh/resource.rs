@@ -15,6 +15,7 @@ use planner::config::{
     nodes::Nodes,
     timeouts::Operation,
 };
+use planner::lifecycle::meaning::Meaning;
 use runtime::setup::ready;
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
@@ -294,11 +295,9 @@ fn strip_change(change: Change) -> Change {
 fn new_machines(prior: &Nodes, planned: &Nodes) -> BTreeMap<String, NodeConfig> {
     let mut nodes = planned.entries.clone();
     nodes.retain(|key, node| {
-        let is_new = prior.get(key).is_none_or(|old| match old.machine {
-            Some(_) => old.machine != node.machine,
-            None => old.host != node.host,
-        });
-        node.machine.is_some() && is_new
+        prior
+            .get(key)
+            .map_or_else(|| node.machine.is_some(), |old| Meaning::of(old, node).awaits_boot)
     });
     nodes
 }

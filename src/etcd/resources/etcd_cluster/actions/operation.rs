@@ -27,9 +27,6 @@ use crate::{
     remote::{hosts::Hosts, session},
 };
 
-const NOTHING_CHANGED: &str = "Nothing was changed.\nHint: An action repairs nothing. Resolve \
-                               this, usually with `tofu apply`, and invoke the action again.";
-
 const START_OVER: &str =
     "Completed steps are kept. Invoking the action again repeats all of its steps.";
 
@@ -148,7 +145,7 @@ impl OperationAction {
         let outlook = Desired::outlook(&view);
         if !outlook.blocked.is_empty() {
             let what = self.title(cluster);
-            return Err(diagnostics::blocked(&what, &outlook.blocked, NOTHING_CHANGED).into());
+            return Err(blocked(&what, &outlook.blocked));
         }
         Ok(Admitted { target, view, outlook })
     }
@@ -168,7 +165,7 @@ impl OperationAction {
         {
             let reason = format!("the CA {} is unavailable: {why}", target.desired.issuer.name);
             let what = self.title(cluster);
-            return Err(diagnostics::blocked(&what, &[reason], NOTHING_CHANGED).into());
+            return Err(blocked(&what, &[reason]));
         }
         Ok(format!("Steps:\n  - {}", outlook.steps.join("\n  - ")))
     }
@@ -287,4 +284,13 @@ impl Action for OperationAction {
         let result = Box::pin(self.perform(config, progress)).await;
         argument::blame(&result.err().unwrap_or_default())
     }
+}
+
+fn blocked(what: &str, reasons: &[String]) -> Problems {
+    diagnostics::blocked(what, reasons, "Nothing was changed.")
+        .with_hint(
+            "An action repairs \
+        nothing. Resolve this, usually with `tofu apply`, and invoke the action again.",
+        )
+        .into()
 }

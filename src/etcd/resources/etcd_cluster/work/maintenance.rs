@@ -4,7 +4,7 @@ use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::
 use planner::name::NodeKey;
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::ClusterWork;
 use crate::{etcd_cluster::observe, remote::requests::ensured};
 
 /// Timeout of one operation, in milliseconds. A large database takes minutes.
@@ -39,7 +39,6 @@ impl ClusterWork<'_> {
             .hosts
             .call(key, "Compact", |mut client| async move { client.compact(request).await })
             .await?;
-        *held(&self.has_compacted) = true;
         Ok(ensured(response.outcome()))
     }
 

@@ -100,11 +100,7 @@ impl ClusterWork<'_> {
             }
         }
         for key in down {
-            // Only the restored quorum can report that the member was removed. The next plan
-            // rejoins it.
-            if self.desired.trust != cluster::Trust::Kept
-                && ClusterState::new(self.desired, &observed).absent().contains(&key)
-            {
+            if cluster::awaits_rejoin(&ClusterState::new(self.desired, &observed), key) {
                 *held(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
             }

@@ -29,8 +29,8 @@ use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
     etcd_cluster::{
-        Blocker, ClusterState, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run,
-        Step, may_hold_data, names, remaining_after,
+        ClusterState, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step,
+        may_hold_data, names, transient_fault,
     },
     host::item::Item,
     name::NodeKey,
@@ -60,10 +60,6 @@ use crate::{
 /// Timeout for observing a host.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long members may be without a leader after a step of the change itself. Elections take
-/// seconds.
-const ELECTION: Duration = Duration::from_secs(30);
-
 /// The wait for members to become healthy.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
@@ -90,7 +86,7 @@ struct ClusterWork<'a> {
     joining: &'a BTreeSet<NodeKey>,
     /// The certificates that were known to be revoked when the change began.
     revoked: BTreeSet<u64>,
-    run: Run,
+    run: Mutex<Run>,
     steps: StepLog<'a>,
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
@@ -98,14 +94,11 @@ struct ClusterWork<'a> {
     waiting: Mutex<Option<Waiting>>,
     /// When a step last changed something.
     changed: Mutex<Option<Instant>>,
-    /// Signing failed, so it is retried only when no other step is left.
-    signs_last: Mutex<bool>,
-    /// This apply has compacted the history.
-    has_compacted: Mutex<bool>,
     /// The members that the current full restart has stopped, and may have started again.
     stopped_together: Mutex<BTreeSet<NodeKey>>,
     /// The version that all members must reach before any step runs.
-    awaits: Mutex<Option<Version>>,
+    awaits: Option<Version>,
+    is_version_reached: OnceCell<()>,
     root: OnceCell<String>,
     /// The node on whose host this apply has generated the token key.
     token_key_source: OnceCell<NodeKey>,
@@ -131,16 +124,15 @@ impl<'a> ClusterWork<'a> {
             locked: job.locked,
             joining: &job.view.joining,
             revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
-            run,
+            run: Mutex::new(run),
             steps: StepLog::default(),
-            awaits: Mutex::default(),
+            awaits: None,
+            is_version_reached: OnceCell::new(),
             archives: Mutex::default(),
             last: Mutex::default(),
             notes: Mutex::default(),
             waiting: Mutex::default(),
             changed: Mutex::default(),
-            signs_last: Mutex::default(),
-            has_compacted: Mutex::default(),
             stopped_together: Mutex::default(),
             root: OnceCell::new(),
             token_key_source: OnceCell::new(),
@@ -192,7 +184,7 @@ impl<'a> ClusterWork<'a> {
 
     async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
         self.await_cluster_version().await?;
-        let is_creation = self.run.announced.is_none();
+        let is_creation = held(&self.run).is_creation();
         Ok(observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await)
     }
 
@@ -206,18 +198,6 @@ impl<'a> ClusterWork<'a> {
             was_observed && error.is_unreachable() && self.retry(error) != Retry::Permanent
         })
     }
-
-    /// Detects what a restart causes for a moment: an election, or a port that opens between the
-    /// probes of two hosts.
-    fn transient_fault(&self, observed: &Observed, blocked: &[Blocker]) -> Option<HostError> {
-        let is_recent = (*held(&self.changed))?.elapsed() < ELECTION;
-        let why = match blocked {
-            _ if observed.members().is_none() => "no member reports a quorum yet",
-            [Blocker::PeerPortRejected { .. }] => "a restarted member is not reachable yet",
-            _ => return None,
-        };
-        is_recent.then(|| HostError::NotYet(why.to_owned()))
-    }
 }
 
 #[async_trait]
@@ -230,25 +210,21 @@ impl Work for ClusterWork<'_> {
         ca_firewalls::add(self.ca, &mut facts).await;
         let observed = Observed::of(facts).with_revoked(&self.revoked);
         let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
-        if (self.run.needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
+        if (held(&self.run).needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
             return Err(troubles.swap_remove(0));
         }
         if !is_observed {
             return Err(HostError::NotYet("no host responds".to_owned()));
         }
-        let is_ca_unreachable = *held(&self.signs_last);
-        let remaining = remaining_after(self.desired, &self.steps.completed());
-        let plan = if *held(&self.has_compacted) {
-            self.run.after_compaction().next(&remaining, &observed, is_ca_unreachable)?
-        } else {
-            self.run.next(&remaining, &observed, is_ca_unreachable)?
+        let plan = held(&self.run).next(self.desired, &observed)?;
+        let transient = || {
+            let elapsed = (*held(&self.changed))?.elapsed();
+            Some(HostError::NotYet(transient_fault(&plan, &observed, elapsed)?.to_owned()))
         };
         let wave = plan.wave();
         if wave.is_empty()
             && !plan.blocked.is_empty()
-            && let Some(error) = self
-                .became_unreachable(troubles)
-                .or_else(|| self.transient_fault(&observed, &plan.blocked))
+            && let Some(error) = self.became_unreachable(troubles).or_else(transient)
         {
             return Err(error);
         }
@@ -268,6 +244,7 @@ impl Work for ClusterWork<'_> {
         self.steps.start(step);
         let ensure = self.run_step(step).await?;
         self.steps.complete(step);
+        held(&self.run).complete(step);
         if ensure != Ensure::NotNeeded {
             *held(&self.changed) = Some(Instant::now());
         }
@@ -279,7 +256,7 @@ impl Work for ClusterWork<'_> {
     }
 
     fn may_overlap(&self, running: &Step, next: &Step) -> bool {
-        self.run.may_overlap(&held(&self.last), running, next)
+        held(&self.run).may_overlap(&held(&self.last), running, next)
     }
 
     fn retry(&self, error: &HostError) -> Retry {
@@ -290,6 +267,11 @@ impl Work for ClusterWork<'_> {
         let key = step.member()?;
         Some(requests::journal(&names::unit(&self.desired.name, key), &self.hosts.target(key).host))
     }
+}
+
+/// Only steps of later waves lack their member's ID, and each wave is planned again.
+fn listed(member_id: Option<u64>) -> Result<u64, HostError> {
+    member_id.ok_or_else(|| HostError::NotYet("the member is not in the member list".to_owned()))
 }
 
 impl ClusterWork<'_> {
@@ -332,7 +314,7 @@ impl ClusterWork<'_> {
             }
             Step::MoveLeader { node, to } => self.move_leader(node, to).await,
             Step::UpdateMember { node, member_id, peer_url } => {
-                self.update_member(node, *member_id, peer_url).await
+                self.update_member(node, listed(*member_id)?, peer_url).await
             }
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
             Step::Reconnect { nodes } => self.reconnect(nodes).await,
@@ -352,7 +334,9 @@ impl ClusterWork<'_> {
             }
             Step::RetireMember { node, member_id, .. } => self.retire(node, *member_id).await,
             Step::AddLearner { node } => self.add_learner(node).await,
-            Step::PromoteLearner { node, member_id } => self.promote(node, *member_id).await,
+            Step::PromoteLearner { node, member_id } => {
+                self.promote(node, listed(*member_id)?).await
+            }
             Step::ClaimCreation { node } => {
                 session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::future::{join_all, try_join_all};
 use host::proto::EnsureRequest;
 use planner::etcd_cluster::{
-    Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
+    Convergence, Failure, Halt, Observed, Rollout, Run, Task, names, updated_records,
 };
 use runtime::{
     diagnostics::{HostError, chain},
@@ -87,7 +87,7 @@ async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
 
 /// Walks the phases for the job's configuration as it is, without stages or rollbacks.
 pub(crate) async fn converge_once(job: &Job<'_, EtcdCluster>, limits: Limits) -> Result<(), Error> {
-    let guards = Run { machines: job.view.observed.clone(), announced: job.announced.clone() };
+    let guards = Run::new(job.view.observed.clone(), job.announced.clone());
     let work = ClusterWork::new(job, job.desired, guards, &job.view.observed);
     on_hosts::run(&work, limits).await
 }
@@ -113,7 +113,8 @@ struct Apply<'a, 'b> {
     /// What the latest steps were based on. The state stores it.
     converged: Observed,
     exists: bool,
-    has_compacted: bool,
+    /// The guards of the previous stage.
+    previous: Option<Run>,
     /// The checksums of the installed archives, by version and architecture.
     archives: BTreeMap<Version, BTreeMap<String, String>>,
 }
@@ -128,7 +129,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             observed: job.view.observed.clone(),
             converged: job.view.observed.clone(),
             exists: job.announced.is_some(),
-            has_compacted: false,
+            previous: None,
             archives: BTreeMap::new(),
         }
     }
@@ -162,18 +163,18 @@ impl<'a, 'b> Apply<'a, 'b> {
         result.map_err(Error::Observe)
     }
 
-    async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
+    async fn converge(&mut self, target: &Convergence, guards: Run) -> Result<(), Error> {
+        let guards = self.previous.iter().fold(guards, Run::after);
         let mut work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
         work.steps.progress = self.progress;
-        held(&work.awaits).clone_from(&target.awaits);
-        *held(&work.has_compacted) = self.has_compacted;
+        work.awaits.clone_from(&target.awaits);
         let limits = Limits {
             timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
             ..self.limits.clone()
         };
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.exists();
-        self.has_compacted = *held(&work.has_compacted);
+        self.previous = Some(held(&work.run).clone());
         let archives = self.archives.entry(target.desired.version.clone()).or_default();
         archives.append(&mut held(&work.archives));
         self.observed = work.last.into_inner().unwrap_or_default();

@@ -56,7 +56,7 @@ impl ClusterWork<'_> {
     /// deferred.
     pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
         let last = held(&self.last).clone();
-        if self.can_wait(&last) {
+        if held(&self.run).defers_signing(self.desired, &last) {
             return Ok(Ensure::NotNeeded);
         }
         let sources = last.host(key).map(|host| host.sources.clone());
@@ -72,8 +72,8 @@ impl ClusterWork<'_> {
         };
         let issued = issue(self.hosts, self.ca, key, order).await;
         if let Err(error @ HostError::Ca { .. }) = &issued {
-            *held(&self.signs_last) = true;
-            if self.can_wait(&last) {
+            held(&self.run).lose_ca();
+            if held(&self.run).defers_signing(self.desired, &last) {
                 tracing::warn!(
                     node = %key, error = %error.line(), "certificate issuance is waiting for the CA"
                 );
@@ -81,11 +81,6 @@ impl ClusterWork<'_> {
             }
         }
         issued
-    }
-
-    /// Whether signing failed and other steps can run without the CA.
-    fn can_wait(&self, observed: &Observed) -> bool {
-        *held(&self.signs_last) && cluster::has_work_without_ca(self.desired, observed)
     }
 
     /// Reads the root certificate from a member, so that the CA is needed only for signing.

@@ -1,4 +1,4 @@
-//! The steps that a run has started and completed.
+//! The steps that are running, whose first attempt an action reports.
 
 use std::sync::Mutex;
 
@@ -11,7 +11,6 @@ pub(super) struct StepLog<'a> {
     /// Only an action can report progress.
     pub(super) progress: Option<&'a Progress>,
     running: Mutex<Vec<Step>>,
-    completed: Mutex<Vec<Step>>,
 }
 
 impl StepLog<'_> {
@@ -28,10 +27,5 @@ impl StepLog<'_> {
 
     pub(super) fn complete(&self, step: &Step) {
         held(&self.running).retain(|other| other != step);
-        held(&self.completed).push(step.clone());
-    }
-
-    pub(super) fn completed(&self) -> Vec<Step> {
-        held(&self.completed).clone()
     }
 }

@@ -10,7 +10,7 @@ use planner::{
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
-use super::{ClusterWork, held};
+use super::ClusterWork;
 use crate::{
     etcd_cluster::observe,
     remote::{facts::from_response, requests::ensured},
@@ -20,12 +20,12 @@ impl ClusterWork<'_> {
     /// Waits until the members have reached the version of the last rollout. The cluster version
     /// changes a few seconds after the last member, and the storage version follows.
     pub(super) async fn await_cluster_version(&self) -> Result<(), HostError> {
-        let Some(version) = held(&self.awaits).clone() else {
+        let Some(version) = &self.awaits else {
             return Ok(());
         };
-        self.check_storage_version(&format!("3.{}", version.minor), &[]).await?;
-        *held(&self.awaits) = None;
-        Ok(())
+        let line = format!("3.{}", version.minor);
+        let check = || self.check_storage_version(&line, &[]);
+        self.is_version_reached.get_or_try_init(check).await.copied()
     }
 
     /// Fails while a member's cluster or storage version differs from `line`. `joiners` are

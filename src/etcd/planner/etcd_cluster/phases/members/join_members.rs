@@ -156,13 +156,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                 });
             }
             (Need::FinishJoin(member_id), _) => {
-                plan.push(Step::PromoteLearner { node: key.clone(), member_id })
+                plan.push(Step::PromoteLearner { node: key.clone(), member_id: Some(member_id) });
             }
             (Need::Promote(member_id), _) => {
                 if !state.is_up(key) || has_stale_initial_cluster(state, key, host) {
                     plan.push(Step::StartMembers { nodes: vec![key.clone()] });
                 }
-                plan.push(Step::PromoteLearner { node: key.clone(), member_id });
+                plan.push(Step::PromoteLearner { node: key.clone(), member_id: Some(member_id) });
             }
             (Need::ReplaceLearner(_) | Need::Add | Need::Replace(_), Some(obstacle)) => {
                 plan.block(Blocker::CannotJoin {
@@ -284,7 +284,7 @@ pub(crate) fn join(key: &NodeKey) -> [Step; 3] {
     [
         Step::AddLearner { node: node() },
         Step::StartMembers { nodes: vec![node()] },
-        Step::PromoteLearner { node: node(), member_id: 0 },
+        Step::PromoteLearner { node: node(), member_id: None },
     ]
 }
 

@@ -63,7 +63,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     for key in stranded {
         let peer_url = desired.peer_url(&desired.nodes[key]);
         if peer_url != desired.change.former_places[key].peer_url {
-            plan.push(Step::UpdateMember { node: key.clone(), member_id: 0, peer_url });
+            plan.push(Step::UpdateMember { node: key.clone(), member_id: None, peer_url });
         }
         plan.request(key, Remedy::WriteAndRestart);
     }

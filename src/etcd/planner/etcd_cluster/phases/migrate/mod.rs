@@ -35,7 +35,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         match join_obstacle(state) {
             Some(why) => plan.block(Blocker::CannotMigrate { why }),
             None => {
-                plan.extend(state.nodes().map(|key| Step::FinishBootstrap { node: key.clone() }))
+                plan.extend(state.nodes().map(|key| Step::FinishBootstrap { node: key.clone() }));
             }
         }
     }

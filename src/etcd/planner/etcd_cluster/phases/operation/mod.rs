@@ -16,7 +16,7 @@ use crate::{
             recovery::restore,
             transitions::{
                 renew_certificates::{renewing, verification},
-                stage::{Halt, Progress, Stage, Target, Task, Transition},
+                stage::{Convergence, Halt, Progress, Stage, Task, Transition},
             },
         },
         spec::trust::Trust,
@@ -36,7 +36,7 @@ pub(crate) const TRANSITION: Transition =
 fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
     let desired = renewing(state);
     let verification = verification(&desired);
-    let mut stages = vec![Stage::Perform(Task::Converge(Box::new(Target {
+    let mut stages = vec![Stage::Perform(Task::Converge(Box::new(Convergence {
         desired,
         awaits: None,
         hop_of: None,
@@ -48,7 +48,7 @@ fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
 
 /// What is left of an operation after the `completed` steps. No fact shows that a member was
 /// restarted or defragmented.
-pub fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, Desired> {
+pub(crate) fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, Desired> {
     if desired.change.operation.is_none() {
         return Cow::Borrowed(desired);
     }

@@ -48,7 +48,7 @@ pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         Some(Recovery::Blocked(blocker)) => plan.block(blocker),
         Some(Recovery::FromBackup(restore)) => from_backup(state, restore, plan),
         Some(Recovery::ForceNewCluster { restore, is_resumed }) => {
-            force_new_cluster(state, restore, is_resumed, plan)
+            force_new_cluster(state, restore, is_resumed, plan);
         }
     }
     Flow::Stop

@@ -14,7 +14,7 @@ use crate::{
         change::Desired,
         phases::{
             recovery::restore::replaces_all_data,
-            transitions::stage::{Halt, Progress, Stage, Target, Task},
+            transitions::stage::{Convergence, Halt, Progress, Stage, Task},
         },
         state::{cluster::ClusterState, hosts::unobserved::why_unobserved},
     },
@@ -36,7 +36,7 @@ pub(crate) fn stages(
         version_path(state).map_err(Halt::NoVersionPath)?
     };
     let converge = |version: &Version, awaits: Option<&Version>, hop_of: Option<&Desired>| {
-        Stage::Perform(Task::Converge(Box::new(Target {
+        Stage::Perform(Task::Converge(Box::new(Convergence {
             desired: at_version(desired, version),
             awaits: awaits.cloned(),
             hop_of: hop_of.cloned(),

@@ -13,7 +13,7 @@ use crate::{
             members::join_members::remove_learner,
             transitions::{
                 change_version::at_version,
-                stage::{Decision, Failure, Halt, Progress, Stage, Target, Task},
+                stage::{Convergence, Decision, Failure, Halt, Progress, Stage, Task},
             },
         },
         plan::Plan,
@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Removes the learner of a new node, after a step failed or the time ran out.
-pub(crate) fn join(progress: &Progress<'_>, target: &Target, failure: Failure) -> Vec<Stage> {
+pub(crate) fn join(progress: &Progress<'_>, target: &Convergence, failure: Failure) -> Vec<Stage> {
     if failure == Failure::Other || progress.view.joining.is_empty() {
         return Vec::new();
     }
@@ -34,7 +34,7 @@ pub(crate) fn join(progress: &Progress<'_>, target: &Target, failure: Failure) -
 
 /// Returns the first member that did not start with another version to the one that all others
 /// still run.
-pub(crate) fn version(_: &Progress<'_>, target: &Target, failure: Failure) -> Vec<Stage> {
+pub(crate) fn version(_: &Progress<'_>, target: &Convergence, failure: Failure) -> Vec<Stage> {
     match &target.hop_of {
         Some(desired) if failure == Failure::Step => {
             // The decision needs the failed hop and the configuration that it was a hop of.
@@ -90,7 +90,7 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
         })
     });
     let rollback = Some(restarts.filter_map(|step| step.grant()).collect());
-    Ok(vec![Stage::Perform(Task::Converge(Box::new(Target {
+    Ok(vec![Stage::Perform(Task::Converge(Box::new(Convergence {
         desired,
         awaits: None,
         hop_of: None,

@@ -29,7 +29,7 @@ pub(crate) struct Transition {
 pub(crate) type Decision = fn(&Progress<'_>, &ClusterState<'_>) -> Result<Vec<Stage>, Halt>;
 
 /// The stages that undo a part of a failed task, if any.
-pub(crate) type Rollback = fn(&Progress<'_>, &Target, Failure) -> Vec<Stage>;
+pub(crate) type Rollback = fn(&Progress<'_>, &Convergence, Failure) -> Vec<Stage>;
 
 /// What is known between two stages.
 pub(crate) struct Progress<'a> {
@@ -94,7 +94,7 @@ impl FromIterator<Stage> for Stages {
 #[derive(Clone, Debug)]
 pub enum Task {
     /// Runs waves of the phase table until no step is left.
-    Converge(Box<Target>),
+    Converge(Box<Convergence>),
     /// Observes all hosts with the credentials of this configuration.
     Observe(Box<Desired>),
     /// Runs steps that were decided already, without observing in between.
@@ -109,7 +109,7 @@ pub enum Task {
 
 /// A configuration that all members are brought to.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct Convergence {
     /// The configuration, with the version of this hop.
     pub desired: Desired,
     /// The version that the cluster must have settled on before the first step.

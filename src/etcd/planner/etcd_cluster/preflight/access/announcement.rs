@@ -75,13 +75,14 @@ pub(crate) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
     let hints = gains.iter().filter_map(|caller| gain_hint(*caller, new));
     let hints: Vec<_> =
         hints.chain(losses.iter().filter_map(|caller| loss_hint(*caller, new))).collect();
-    lines.extend((!hints.is_empty()).then(|| format!("Hint: {}", hints.join(" "))));
     let what = if before.is_some() {
         "changes who has access"
     } else {
         "admits more than its own clients"
     };
-    problems.warning(Path::NONE, format!("Cluster {} {what}", desired.name), lines.join("\n"));
+    problems
+        .warning(Path::NONE, format!("Cluster {} {what}", desired.name), lines.join("\n"))
+        .hint(hints.join(" "));
 }
 
 /// A caller's access beyond what [`Caller::Anonymous`] already stands for.

@@ -13,6 +13,7 @@ use crate::{
         },
         spec::config::Config,
     },
+    lifecycle::meaning::Meaning,
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -87,10 +88,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
             .hint("Apply the moves and the other changes separately.");
     }
     for (key, node) in &joining.nodes {
-        let on_its_host = |former: &&Former| {
-            let was = &before.nodes[&former.key];
-            was.address == node.address || was.host == node.host
-        };
+        let on_its_host =
+            |former: &&Former| Meaning::of_nodes(&before.nodes[&former.key], node).stays;
         if let Some(former) = former.iter().find(on_its_host) {
             problems
                 .error(

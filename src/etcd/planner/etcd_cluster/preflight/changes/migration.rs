@@ -290,11 +290,13 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         problems.warning(Config::JOIN_ENDPOINTS, summary, detail).hint(hint);
         warn_of_mixed_versions(state, problems);
     } else if migration.is_plaintext() {
-        problems.warning(
-            Config::JOIN_ENDPOINTS,
-            format!("{what}: peer traffic is not encrypted"),
-            "Hint: An apply without join_endpoints and clients_moved switches the peers to TLS.",
-        );
+        problems
+            .warning(
+                Config::JOIN_ENDPOINTS,
+                format!("{what}: peer traffic is not encrypted"),
+                "The members still use the peer URLs of the old cluster.",
+            )
+            .hint("An apply without join_endpoints and clients_moved switches the peers to TLS.");
     }
     if let Some(port) = migration.plaintext_client_port {
         problems

@@ -124,37 +124,39 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problem
     }
 }
 
-/// Explains why members could not reach each other at their new addresses, if that is the case.
-fn connectivity_problem(state: &ClusterState<'_>) -> Option<String> {
+/// Explains why members could not reach each other at their new addresses, with a hint.
+fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
     if state.desired.change.former_places.is_empty() {
         return None;
     }
     if let Some(obstacle) = resolution::obstacle(state) {
-        return Some(format!("{obstacle}."));
+        return Some((format!("{obstacle}."), String::new()));
     }
     let all: Vec<&NodeKey> = state.nodes().collect();
     let sentences = cut_off(state, &all);
     (!sentences.is_empty()).then(|| {
         let hint = firewall_hint(state).replacen('o', "O", 1);
-        format!("{}.\nHint: {hint}", sentences.join("; "))
+        (format!("{}.", sentences.join("; ")), hint)
     })
 }
 
 /// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
-    if let Some(why) = connectivity_problem(state) {
-        problems.warning(Config::PEER_PORT, "Members will not reach each other", why);
+    if let Some((why, hint)) = connectivity_problem(state) {
+        problems.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
     }
 }
 
 /// Refuses to restart the first member at an address that the others cannot reach.
 pub(crate) fn refuse(state: &ClusterState<'_>, problems: &mut Problems) {
-    if let Some(why) = connectivity_problem(state) {
-        problems.error(
-            Config::PEER_PORT,
-            "Members would not reach each other",
-            format!("Nothing was changed: {why}"),
-        );
+    if let Some((why, hint)) = connectivity_problem(state) {
+        problems
+            .error(
+                Config::PEER_PORT,
+                "Members would not reach each other",
+                format!("Nothing was changed: {why}"),
+            )
+            .hint(hint);
     }
 }
 

@@ -1,28 +1,19 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run
 //! into.
 
-use crate::{
-    config::node::NODES,
-    etcd_cluster::{spec::config::Config, state::cluster::ClusterState},
-    observation::facts::EtcdFact,
-};
 use formats::quorum::Quorum;
 use model::{Path, Problems, Severity};
 use semver::Version;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{
         change::Desired,
-        forecast::{Forecast, projection::as_planned},
-        phases::{
-            plan::plan,
-            transitions::{
-                change_version::{at_version, version_path},
-                reconfigure::target,
-            },
-        },
+        forecast::{Forecast, Walk},
         plan::Plan,
+        spec::config::Config,
         state::{
+            cluster::ClusterState,
             inputs::{membership::Standing, voters::tolerance},
             permission::{GRANT_CAVEAT, denied},
             status::{status, why_not_healthy},
@@ -31,30 +22,33 @@ use crate::{
         takeover::check_originals,
     },
     lifecycle::on_hosts::{OnHosts as _, View},
-    observation::observed::Observed,
+    observation::facts::EtcdFact,
     release::version,
 };
 
-/// Runs all checks of the planned steps.
-pub(crate) fn check(view: &View<Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
+/// Warns about the steps that the plan announces.
+pub(crate) fn warn(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
+    warn_no_tolerance(view, steps, problems);
+    warn_force_new_cluster(&view.desired, steps, problems);
+}
+
+/// Refuses an update whose forecast has a step that would fail.
+pub(crate) fn refuse(view: &View<Desired>, forecast: &Forecast, problems: &mut Problems) {
     let desired = &view.desired;
-    if desired.change.former_issuer.is_some() || desired.change.was_kept {
-        warn_no_tolerance(view, state, &Forecast::of(view).steps, problems);
-        return;
-    }
-    // The outlook reports a version that cannot be reached.
-    let Some(preview) = Preview::of(view, state) else {
+    // With other certificates, the apply sees other members and permissions than the refresh did.
+    let changes_credentials = desired.change.former_issuer.is_some() || desired.change.was_kept;
+    let Some(first) = forecast.walks.first().filter(|_| !changes_credentials) else {
         return;
     };
-    let plan = preview.plan();
-    warn_no_tolerance(view, state, &plan.steps, problems);
-    warn_force_new_cluster(desired, &plan, problems);
-    let (state, mut refusals) = (preview.state(), Problems::default());
-    check_root_role(&preview, &state, &plan, &mut refusals);
-    check_joins(&state, &plan, &mut refusals);
-    check_originals(&state, &mut refusals);
+    let mut refusals = Problems::default();
+    check_root_role(view, first, &mut refusals);
+    for walk in &forecast.walks {
+        check_joins(&walk.state(), &walk.plan, &mut refusals);
+    }
+    check_originals(&first.state(), &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
     let is_unchanged = view.before.as_ref().is_some_and(|before| !before.is_other(desired));
+    refusals.0.dedup();
     for mut refusal in refusals.0 {
         if is_unchanged && view.stores_settings_only {
             refusal.severity = Severity::Warning;
@@ -71,13 +65,13 @@ pub(crate) fn check(view: &View<Desired>, state: &ClusterState<'_>, problems: &m
 /// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
 /// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
 /// be unavailable during an outage.
-fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problems) {
+fn warn_force_new_cluster(desired: &Desired, steps: &[Step], problems: &mut Problems) {
     let runs = &desired.version;
     let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
     let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
     if let Some(line) = version::line(runs)
         && is_affected
-        && plan.steps.iter().any(forces)
+        && steps.iter().any(forces)
     {
         problems
             .warning(
@@ -91,20 +85,16 @@ fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problem
 }
 
 /// Refuses a change that etcd's authentication would reject.
-fn check_root_role(
-    preview: &Preview,
-    state: &ClusterState<'_>,
-    plan: &Plan,
-    problems: &mut Problems,
-) {
+fn check_root_role(view: &View<Desired>, first: &Walk, problems: &mut Problems) {
+    let state = &first.state();
     let Some([why, hint]) = denied(state) else {
         return;
     };
-    if let Some(action) = needs_root_role(preview, state, plan) {
+    if let Some(action) = needs_root_role(view, state, &first.plan) {
         problems
             .error(
                 Path::NONE,
-                format!("Cluster {}: this change needs the etcd role root", preview.desired.name),
+                format!("Cluster {}: this change needs the etcd role root", view.desired.name),
                 format!("The apply cannot {action}: {why}. Nothing was changed."),
             )
             .hint(format!("As an etcd user with the role root, {hint}. {GRANT_CAVEAT}"));
@@ -113,7 +103,7 @@ fn check_root_role(
 
 /// The first action of a change that needs the role. The role cannot be granted without quorum, so
 /// a change that may restore quorum has none.
-fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
+fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
     if state.members().is_none() {
         // Some releases report even their health only to that role, and then every disruptive step
         // is blocked.
@@ -123,8 +113,8 @@ fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> 
         let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
         return (is_hidden && is_stuck).then(|| "check the health of the members".to_owned());
     }
-    // The planner leaves out steps that are not permitted, so plan as if they were.
-    let mut permitted = preview.clone();
+    // The planner leaves out steps that are not permitted, so forecast as if they were.
+    let mut permitted = view.clone();
     for etcd in permitted.observed.answers_mut() {
         etcd.denied.clear();
     }
@@ -166,11 +156,7 @@ fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> 
         | Step::ClaimCreation { .. }
         | Step::MoveLeader { .. } => false,
     };
-    let step = permitted.plan().steps.into_iter().find(needs_role);
-    step.map(|step| step.to_string()).or_else(|| {
-        let next = preview.path.get(1)?;
-        Some(format!("take a snapshot before etcd {next}"))
-    })
+    Forecast::of(&permitted).steps.into_iter().find(needs_role).map(|step| step.to_string())
 }
 
 /// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in
@@ -241,13 +227,9 @@ fn needs_all_voters(version: &Version) -> bool {
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have
 /// some.
-fn warn_no_tolerance(
-    view: &View<Desired>,
-    state: &ClusterState<'_>,
-    steps: &[Step],
-    problems: &mut Problems,
-) {
-    let desired = state.desired;
+fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
+    let desired = &view.desired;
+    let state = ClusterState::new(desired, &view.observed);
     let mut outages = steps.iter().filter_map(Step::outage);
     let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
@@ -266,36 +248,6 @@ fn warn_no_tolerance(
                 ),
             )
             .hint("Repair or replace the unhealthy members first, unless this change is urgent.");
-    }
-}
-
-/// The inputs from which the first version hop of a change is planned.
-#[derive(Clone)]
-struct Preview {
-    desired: Desired,
-    observed: Observed,
-    /// The etcd versions that the change passes through; never empty.
-    path: Vec<Version>,
-}
-
-impl Preview {
-    /// `None` if the desired version cannot be reached now.
-    fn of(view: &View<Desired>, state: &ClusterState<'_>) -> Option<Self> {
-        let desired = target(view, state);
-        Some(Self {
-            path: version_path(&state.towards(&desired)).ok()?,
-            observed: as_planned(view),
-            desired,
-        })
-    }
-
-    fn state(&self) -> ClusterState<'_> {
-        ClusterState::new(&self.desired, &self.observed)
-    }
-
-    /// The plan for the first version of the path.
-    fn plan(&self) -> Plan {
-        plan(&at_version(&self.desired, &self.path[0]), &self.observed)
     }
 }
 

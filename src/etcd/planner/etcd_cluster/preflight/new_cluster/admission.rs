@@ -10,6 +10,7 @@ use crate::{
         common::Common,
         node::{Node, NodeConfig},
     },
+    etcd_cluster::{blocker::Misplaced, state::hosts::machines::duplicate_machine},
     etcd_cluster::{
         change::{Desired, nodes::staying},
         names,
@@ -43,24 +44,17 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
         let Some(host) = reachable(state.fact(key), &node.host, "now", &place, problems) else {
             continue;
         };
-        if !host.machine_id.is_empty()
-            && let Some(other) = machines.insert(&host.machine_id, key)
-        {
-            if state.host(other).is_some_and(|one| one.is_separate_from(host)) {
-                clone(state, (other, key), problems);
-            } else {
+        match duplicate_machine(state, key, host, &mut machines) {
+            Some(Misplaced::Clone(other)) => clone(state, (&other, key), problems),
+            Some(Misplaced::Shared { other, id }) => {
+                let cause = format!(
+                    "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID {id})."
+                );
                 problems
-                    .error(
-                        place.clone(),
-                        "Two nodes on one machine",
-                        format!(
-                            "Nodes \"{other}\" and \"{key}\" point to the same machine (machine \
-                             ID {}).",
-                            host.machine_id
-                        ),
-                    )
+                    .error(place.clone(), "Two nodes on one machine", cause)
                     .hint("Give each node its own host.");
             }
+            _ => {}
         }
         check_host(&node.host, host, &place, problems);
         disk_space::check(
@@ -315,24 +309,24 @@ fn check_unmanaged_files(
     for path in desired.paths(key).directories().into_iter().chain([configuration]) {
         let found = host.files.get(&path);
         if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
-            problems.error(
-                Common::NAME,
-                format!("{path} on {} is not managed by this provider", node.host),
-                if host.units.contains_key(&names::unit(&desired.name, key)) {
+            let (cause, hint) = if host.units.contains_key(&names::unit(&desired.name, key)) {
+                (
+                    "The host has a member with this name, but its ledger has no entry for it. \
+                     Nothing was changed.",
                     format!(
-                        "The host has a member with this name, but its ledger has no entry for \
-                         it. Nothing was changed.\nHint: If this provider created the member, \
-                         restore /var/lib/etcd-node/ledger.json on {} from a backup and import \
-                         the cluster. Otherwise, choose another name.",
+                        "If this provider created the member, restore \
+                         /var/lib/etcd-node/ledger.json on {} from a backup and import the \
+                         cluster. Otherwise, choose another name.",
                         node.host
-                    )
-                } else {
-                    "Another tool created it. Nothing was changed.\nHint: Set take_over = true to \
-                     take over that tool's cluster, or choose another name. If the path is a \
-                     leftover, move it aside."
-                        .to_owned()
-                },
-            );
+                    ),
+                )
+            } else {
+                ("Another tool created it. Nothing was changed.",
+                "Set take_over = true to take over that tool's cluster, or choose another name. If \
+                 the path is a leftover, move it aside.".to_owned())
+            };
+            let summary = format!("{path} on {} is not managed by this provider", node.host);
+            problems.error(Common::NAME, summary, cause).hint(hint);
         }
     }
     let written = files(desired, key, node, InitialState::New);

@@ -85,7 +85,7 @@ fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeK
             NodeIdentity::Cloned(other) | NodeIdentity::Foreign(other) => {
                 Some(Misplaced::HasMember(other))
             }
-            _ => duplicate_machine(&state.observed, key, host, &mut machines)
+            _ => duplicate_machine(state, key, host, &mut machines)
                 .or_else(|| moved(state.desired, key, host, before))
                 .or_else(|| no_address(node, host).map(Misplaced::NoAddress)),
         };
@@ -113,8 +113,8 @@ fn no_member_at(desired: &Desired, before: &Observed, key: &NodeKey) -> bool {
 }
 
 /// Detects another node on the same machine or on a clone of it.
-fn duplicate_machine<'a>(
-    observed: &Observed,
+pub(crate) fn duplicate_machine<'a>(
+    state: &ClusterState<'_>,
     key: &'a NodeKey,
     host: &'a HostFacts,
     machines: &mut BTreeMap<&'a str, &'a NodeKey>,
@@ -123,7 +123,7 @@ fn duplicate_machine<'a>(
         return None;
     }
     let other = machines.insert(&host.machine_id, key)?;
-    let is_clone = observed.host(other).is_some_and(|other| other.is_separate_from(host));
+    let is_clone = state.host(other).is_some_and(|other| other.is_separate_from(host));
     Some(if is_clone {
         Misplaced::Clone(other.clone())
     } else {

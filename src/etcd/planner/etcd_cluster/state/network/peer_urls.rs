@@ -62,7 +62,7 @@ pub(crate) fn update(state: &ClusterState<'_>, key: &NodeKey) -> Option<Step> {
     let member = outdated(state, key)?;
     Some(Step::UpdateMember {
         node: key.clone(),
-        member_id: member.id,
+        member_id: Some(member.id),
         peer_url: state.desired.peer_url(&state.desired.nodes[key]),
     })
 }

@@ -8,7 +8,7 @@ use crate::etcd_cluster::{
     state::cluster::ClusterState,
     takeover::stale_copies,
 };
-use crate::lifecycle::{check::Stage, on_hosts::View};
+use crate::lifecycle::{assessment::Update, on_hosts::View};
 
 fn at_stage(trust: Trust) -> Desired {
     desired(3).with(|next| next.trust = trust)
@@ -105,7 +105,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
             known: facts.clone(),
             ..View::of(configured.succeeding(&kept), facts.clone())
         };
-        let problems = Desired::check(Stage::PlanChange, &view).0;
+        let problems = Update::of(view).assess().problems.0;
         problems.iter().any(|problem| {
             problem.is_error()
                 && problem.summary.starts_with("A lost certificate cannot be restored")

@@ -10,7 +10,7 @@ use crate::{
         spec::restore::Restore,
         step::Step,
     },
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::{assessment::Update, on_hosts::OnHosts as _},
     observation::observed::Observed,
 };
 
@@ -33,10 +33,11 @@ fn tuned(members: usize) -> Desired {
     configured
 }
 
-/// The diagnostics of the plan, one line each.
+/// What the checks report, one line each. The planner's blockers are not among them.
 fn reported(view: &View) -> Vec<String> {
-    let problems = Desired::check(Stage::PlanChange, view).0.into_iter();
+    let problems = Update::of(view.clone()).assess().problems.0.into_iter();
     problems
+        .filter(|problem| !problem.summary.ends_with("part of the change is blocked"))
         .map(|problem| {
             let kind = if problem.is_error() { "error" } else { "warning" };
             format!("{kind}: {}", problem.summary)
@@ -124,11 +125,8 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
             user: None,
             version: None,
         };
-        let run = Run {
-            machines: Observed::default(),
-            announced: Some(restart.grant().into_iter().collect()),
-        };
-        run.next(&configured, &facts, false).expect("a plan")
+        let run = Run::new(Observed::default(), Some(restart.grant().into_iter().collect()));
+        run.next(&configured, &facts).expect("a plan")
     };
     let recovered = next(0, &|_| {});
     assert_eq!(

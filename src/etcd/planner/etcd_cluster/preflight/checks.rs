@@ -1,0 +1,383 @@
+//! The rows of the table of checks. Each selects the observations that its check reads.
+
+use model::{Path, Problem, Problems};
+
+use crate::{
+    backup::RestoreConfig,
+    config::common::Common,
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{forces_new_cluster, joining},
+        },
+        names,
+        preflight::{
+            View,
+            access::{admin_user, announcement, former_members, password_only},
+            backup::{check_on_version_path, too_old},
+            certificate_names,
+            changes::{
+                ca_rotation::{check_roots, is_ahead, warn},
+                combinations::refuse,
+                migration, readdress,
+            },
+            hosts::{
+                data_directories,
+                lost_ledger::{cleanup_command, forgotten, orphaned},
+                total_loss,
+                unapplied::check_any_host_observed,
+                user::check_user,
+            },
+            new_cluster::{
+                admission::{admit, admit_readdressed, check_name},
+                leftovers::{self, check_leftovers},
+                unfinished_create::check_unfinished_create,
+                unsupported::{check_settings, check_token_files},
+            },
+            warnings,
+        },
+        spec::config::Config,
+        state::{
+            cluster::ClusterState,
+            hosts::{machines::check_machines, root_certificate::reissued},
+            quota::check_quota,
+        },
+        takeover,
+    },
+    lifecycle::{creation, on_hosts},
+    name::NodeKey,
+    observation::observed::Observed,
+    options::attribute_of,
+};
+
+/// The observed state, with the newer observations in `answers`, if the plan has requested them.
+fn with_answers<'a>(view: &'a View, answers: Option<&Observed>) -> ClusterState<'a> {
+    let mut observed = view.observed.clone();
+    observed.hosts.extend(answers.into_iter().flat_map(|answers| answers.hosts.clone()));
+    ClusterState::new(&view.desired, &observed)
+}
+
+pub(super) fn settings(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    check_settings(view.before.as_ref(), &view.desired, problems);
+}
+
+pub(super) fn access_changes(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    announcement::announce(view.before.as_ref(), &view.desired, problems);
+}
+
+pub(super) fn certificates_and_tokens(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    certificate_names::check(&view.desired, &view.answers.authorities, problems);
+    if let Some(access) = &view.answers.access {
+        check_token_files(&ClusterState::new(&view.desired, access), problems);
+    }
+}
+
+pub(super) fn allowed_changes(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(before) = &view.before {
+        let known = &ClusterState::new(&view.desired, &view.known);
+        refuse(before, &view.desired, problems);
+        total_loss::check(before, &view.desired, &view.known, problems);
+        readdress::refuse_other_members(before, known, problems);
+        migration::check_change(before, &view.desired, problems);
+        migration::check_confirmation(state, problems);
+        former_members::warn(before, known, problems);
+        admin_user::check(before, state, problems);
+        // Adopted members get their directories when they converge.
+        if before.nodes.keys().any(|key| state.origin(key).is_none()) {
+            data_directories::refuse(before, &view.desired, view.connection_changed, problems);
+        }
+    }
+}
+
+pub(super) fn backup_to_restore(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let backup = view.answers.backup.as_ref().and_then(|(_, manifest)| manifest.as_ref());
+    let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
+    if let Some(previous) = previous.filter(|previous| **previous > view.desired.quota_bytes()) {
+        problems
+            .warning(
+                attribute_of("quota-backend-bytes"),
+                "The backed-up cluster had a larger quota",
+                "This cluster would have a smaller quota.",
+            )
+            .hint(format!("Set quota_backend_bytes = {previous} to keep the previous one."));
+    }
+    let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
+    if let Some(refusal) = refusal {
+        let Problem { cause: why, hint, .. } = refusal;
+        problems
+            .error(
+                Config::RESTORE.member(RestoreConfig::FROM),
+                "The backup cannot be restored",
+                format!("The restore is refused because {why}. Nothing was changed."),
+            )
+            .hint(hint);
+    }
+}
+
+pub(super) fn new_hosts_are_reachable(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let before = view.before.as_ref();
+    if before.is_some_and(|before| !forces_new_cluster(before, &view.desired)) {
+        on_hosts::refuse_unreachable_new_hosts(view, problems);
+    }
+}
+
+pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    let mut joining = joining(before, &view.desired);
+    joining.nodes.retain(|key, _| {
+        let host = state.host(key).filter(|_| view.joining.contains(key));
+        host.is_some_and(|host| host.owner.is_none())
+    });
+    if !joining.nodes.is_empty() {
+        admit(&state.towards(&joining), Some(&view.desired.id), problems);
+    }
+}
+
+pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(before) = &view.before {
+        let now = with_answers(view, view.answers.places.as_ref());
+        admit_readdressed(before, &now, problems);
+        readdress::refuse_duplicates(&now, problems);
+    }
+}
+
+pub(super) fn planned_readdressing(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(places) = &view.answers.places {
+        readdress::warn(&ClusterState::new(&view.desired, places), problems);
+    }
+}
+
+pub(super) fn readdressing(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    readdress::refuse(state, problems);
+}
+
+pub(super) fn unfinished_creation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if view.replaced.is_none() {
+        check_unfinished_create(state, view.own_id(), problems);
+    }
+}
+
+pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    admit(state, view.own_id(), problems);
+}
+
+pub(super) fn migration_source(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    migration::check_creation(state, problems);
+}
+
+pub(super) fn takeover_source(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    takeover::check(state, problems);
+}
+
+pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    takeover::warn_of_last_backup(state, problems);
+    if let Some(before) = &view.before {
+        takeover::check_new_credentials(before, state, problems);
+    }
+}
+
+pub(super) fn change_during_takeover(
+    view: &View,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
+    if let Some(before) = &view.before {
+        takeover::check_change(before, state, problems);
+    }
+}
+
+pub(super) fn planned_registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if state.hosts().next().is_some() {
+        registration(view, state, problems);
+        return;
+    }
+    let mut refusal = Problems::default();
+    registration(view, state, &mut refusal);
+    if refusal.has_errors() {
+        problems.warning(
+            Common::NAME,
+            format!(
+                "The CA {} already serves a cluster named {}",
+                view.desired.issuer.name, view.desired.name
+            ),
+            "No host could be observed. If that cluster is an unfinished creation on these \
+             hosts, the apply resumes it. Otherwise the apply fails before it changes them.",
+        );
+    }
+}
+
+pub(super) fn resumed_creation(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    on_hosts::warn_resumed(view, problems);
+}
+
+pub(super) fn leftover_members(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let left = leftovers::leftovers(state);
+    check_leftovers(&view.desired, &left, &view.answers.left, problems);
+}
+
+pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    for key in forgotten(state) {
+        report_lost_ledger(&view.desired, key, problems);
+    }
+}
+
+pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    for key in orphaned(state) {
+        if !state.is_gone() && !view.joining.contains(key) {
+            report_unmanaged_data(&view.desired, key, problems);
+        }
+    }
+}
+
+pub(super) fn changed_machines(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if view.connection_changed || !view.joining.is_empty() {
+        check_machines(state, &view.known, problems);
+    }
+}
+
+pub(super) fn machines(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    check_machines(state, &view.known, problems);
+}
+
+pub(super) fn reissued_root(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let before = view.before.as_ref();
+    if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
+        problems.push(problem);
+    }
+}
+
+pub(super) fn planned_rotation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if view.desired.change.former_issuer.is_some() {
+        warn(state, problems);
+    }
+}
+
+pub(super) fn unfinished_rotation(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if is_ahead(state) {
+        problems
+            .error(
+                Config::ISSUER,
+                "The cluster has an unfinished CA rotation",
+                "Some members already trust only the new CA, and would reject certificates \
+                 from the configured one. Nothing was changed.",
+            )
+            .hint(
+                "Set issuer to the new CA again and apply to finish the rotation. Then change \
+                 it back. If a finished rotation has skipped those members instead, recover \
+                 the unreachable hosts and apply again.",
+            );
+    }
+}
+
+pub(super) fn disks(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), problems);
+}
+
+pub(super) fn trusted_roots(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    check_roots(state, problems);
+}
+
+pub(super) fn password_only_clients(
+    view: &View,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
+    password_only::check(view.before.as_ref(), state, problems);
+}
+
+pub(super) fn quota(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(before) = &view.before {
+        check_quota(before, &with_answers(view, view.answers.sizes.as_ref()), problems);
+    }
+}
+
+pub(super) fn new_user(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let before = view.before.as_ref();
+    if before.is_some_and(|before| before.user != view.desired.user) {
+        check_user(&with_answers(view, view.answers.access.as_ref()), problems);
+    }
+}
+
+pub(super) fn any_host_is_observed(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if !view.stores_settings_only && !view.has_new_machine() {
+        check_any_host_observed(state, problems);
+    }
+}
+
+pub(super) fn health(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if !state.is_gone() {
+        warnings::warnings(state, problems);
+        migration::warn(state, problems);
+        takeover::warn(state, problems);
+        takeover::report(state, problems);
+    }
+}
+
+pub(super) fn registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(registered) = &view.answers.registered {
+        let id = view.own_id();
+        check_name(state, id, registered, problems);
+    }
+}
+
+fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+    let fallback = format!(
+        " If there is no backup and the other members are healthy, remove the member from its \
+         host by running this as root, then apply to rejoin it:\n  {}",
+        cleanup_command(desired, key)
+    );
+    let what = format!("Cluster {}", desired.name);
+    creation::forgotten(&what, &desired.nodes[key].host, &fallback, problems);
+}
+
+/// Reports a host that has a member's data directory but no other files of the cluster.
+fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+    let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
+    let (data, command) = (&paths.data, paths.move_aside_command());
+    problems
+        .error(
+            Path::NONE,
+            format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
+            format!(
+                "{host} has no other files of the cluster, which happens when a host is \
+                 reinstalled and keeps its data disk. The provider does not reuse data that it \
+                 cannot verify. Nothing was changed."
+            ),
+        )
+        .hint(format!(
+            "If the other members are healthy, move the data aside as root and apply. The member \
+             rejoins and replicates its data from them:\n  {command}"
+        ));
+}
+
+/// Reports a host that runs a different cluster with the same name.
+pub(super) fn other_cluster(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    let owner = |key| Some((key, state.host(key)?.owner.as_ref()?));
+    let owners = || state.observed_nodes().filter_map(owner);
+    let Some((key, owner)) = owners().find(|(_, owner)| owner.id != desired.id) else {
+        return;
+    };
+    let host = &desired.nodes[key].host;
+    let hint = if owners().any(|(_, owner)| owner.id == desired.id) {
+        format!(
+            "The other hosts run the cluster in this state. If {host} only has leftovers of an \
+             earlier cluster, run this there, then apply to rejoin the member:\n  {}",
+            names::leave_command(&names::owner(&desired.name), &owner.id)
+        )
+    } else {
+        "Remove this resource from the state and import the cluster that is on the hosts."
+            .to_owned()
+    };
+    problems
+        .error(
+            Path::NONE,
+            format!("Another cluster {} is on {host}", desired.name),
+            format!(
+                "The cluster on the host has the ID {}, but the one in this state has the ID {}. \
+                 Nothing was changed.",
+                owner.id, desired.id
+            ),
+        )
+        .hint(hint);
+}

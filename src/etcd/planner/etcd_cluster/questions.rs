@@ -1,0 +1,108 @@
+//! What a plan must observe besides the facts of the refresh.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    backup,
+    etcd_cluster::{
+        change::Desired,
+        preflight::{View, new_cluster::admission::Registered},
+    },
+    lifecycle::check::Stage,
+    name::NodeKey,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    pki::certificate::Certificate,
+};
+
+/// An observation that only some plans need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// Whether the versions can be downloaded for the hosts' architectures.
+    Releases,
+    /// [`Answers::left`].
+    Leftovers,
+    /// [`Answers::access`].
+    Access,
+    /// [`Answers::sizes`].
+    Sizes,
+    /// [`Answers::places`].
+    Places,
+    /// [`Answers::disks`].
+    Disks,
+}
+
+/// The results of the questions, and of other probes that only clusters need. `None` was not asked.
+#[derive(Clone, Debug, Default)]
+pub struct Answers {
+    /// The members' user and the files that `auth-token` names, if either changes.
+    pub access: Option<Observed>,
+    /// Database sizes, if the quota shrinks. The steps of a plan must not depend on them.
+    pub sizes: Option<Observed>,
+    /// The ports and addresses that members will use.
+    pub places: Option<Observed>,
+    /// The directories that members will use.
+    pub disks: Option<Observed>,
+    /// The holder of a new cluster's name at its CA.
+    pub registered: Option<Registered>,
+    /// The certificates above those of the members, as far as they are known.
+    pub authorities: Vec<Certificate>,
+    /// The backup to restore, and its manifest if known.
+    pub backup: Option<(String, Option<backup::Manifest>)>,
+    /// That backup is only the latest one so far, and the apply chooses again.
+    pub is_backup_moving: bool,
+    /// The hosts of members that an unfinished creation left behind.
+    pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
+}
+
+/// The questions of a stage, once the hosts that join have been observed.
+pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
+    let (before, desired) = (view.before.as_ref(), &view.desired);
+    let changes = |differs: fn(&Desired, &Desired) -> bool| {
+        stage == Stage::PlanChange && before.is_some_and(|before| differs(before, desired))
+    };
+    let files = desired.options.token_files();
+    let has_new_files = stage != Stage::Creation
+        && !files.is_empty()
+        && before.is_none_or(|before| before.options.token_files() != files);
+    let table = [
+        // A new host may have another architecture.
+        (
+            Question::Releases,
+            stage == Stage::PlanCreation
+                || !view.joining.is_empty()
+                || changes(|was, now| was.version != now.version),
+        ),
+        (Question::Leftovers, stage != Stage::PlanChange),
+        // The user of a new cluster is part of the main observation.
+        (Question::Access, has_new_files || changes(|was, now| was.user != now.user)),
+        // The sizes that the refresh stored may date from the last change.
+        (Question::Sizes, changes(|was, now| now.quota_bytes() < was.quota_bytes())),
+        (
+            Question::Places,
+            changes(|was, now| was.ports() != now.ports() || !now.change.former_places.is_empty()),
+        ),
+        (Question::Disks, changes(|was, now| was.disks != now.disks)),
+    ];
+    table.into_iter().filter_map(|(question, is_asked)| is_asked.then_some(question)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, observed};
+
+    #[test]
+    fn a_plan_asks_only_about_what_changes() {
+        let before = desired(3);
+        let asked = |configured: Desired| {
+            let view = View::of(configured, observed(&before));
+            questions(Stage::PlanChange, &View { before: Some(before.clone()), ..view })
+        };
+        assert_eq!(asked(before.clone()), []);
+        assert_eq!(asked(before.with(|next| next.user = "other".to_owned())), [Question::Access]);
+        assert_eq!(asked(before.with(|next| next.version.patch += 1)), [Question::Releases]);
+    }
+}
