@@ -22,7 +22,7 @@ use cloud::{Cloud, Fault};
 use lab::{
     Home, Host, HostSpec, Release,
     bucket::{self, Bucket},
-    program::Program,
+    peers::program::Program,
     repository,
 };
 use planner::backup::BackupName;
@@ -32,7 +32,7 @@ use tests::{
     page::code,
 };
 
-use crate::nodes::on;
+use crate::operations::nodes::on;
 
 pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
 pub(crate) const BY_HAND: &str = "docs/guides/backup-and-restore.md";

@@ -7,14 +7,14 @@ use std::{
     thread,
 };
 
-use lab::{Home, Host, HostSpec, Release, program::Program};
+use lab::{Home, Host, HostSpec, Release, peers::program::Program};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
 use tests::{Outcome, Site, cluster::until, page::code};
 
-use crate::killed::{Kill, apply_with_kills};
+use crate::lifecycle::killed::{Kill, apply_with_kills};
 
 mod converge;
 mod etcd_ansible;

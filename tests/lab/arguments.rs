@@ -4,8 +4,8 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use lab::bench::Part;
+use lab::containers::spec::DEFAULT_LAB;
 use lab::platform::Architecture;
-use lab::spec::DEFAULT_LAB;
 use lab::suite::Shard;
 use lab::{Access, HostSpec, Release};
 
@@ -55,7 +55,7 @@ pub(crate) struct Soak {
 #[derive(Debug, Args)]
 pub(crate) struct Test {
     /// Stages (format, build, lint, tests, real), or parts of test names such as
-    /// `acceptance::drift`, which select from both tiers. A single test shows its output.
+    /// `acceptance::backups`, which select from both tiers. A single test shows its output.
     pub(crate) names: Vec<String>,
     /// Also run the full tier.
     #[arg(long)]

@@ -10,20 +10,20 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::archive;
-use crate::base::{self, Release};
 use crate::command;
+use crate::containers::base::{self, Release};
+use crate::containers::host;
+use crate::containers::lab::{self, Lab};
+use crate::containers::spec::{DEFAULT_LAB, HostSpec, Spec};
 use crate::home::{self, Home};
-use crate::host;
-use crate::lab::{self, Lab};
-use crate::prebuilt::Download;
-use crate::preflight;
+use crate::peers::archive;
+use crate::peers::prebuilt::Download;
+use crate::peers::program;
+use crate::peers::provider::{self, Cli, Provider};
 use crate::prerequisite;
-use crate::program;
 use crate::progress;
-use crate::provider::{self, Cli, Provider};
 use crate::repository;
-use crate::spec::{DEFAULT_LAB, HostSpec, Spec};
+use crate::runner::preflight;
 
 /// The number of hosts that the quickstart needs.
 const HOSTS: usize = 3;

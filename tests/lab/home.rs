@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
-use crate::spec::DEFAULT_LAB;
+use crate::containers::spec::DEFAULT_LAB;
 
 /// Overrides the lab's home directory.
 pub const HOME_VARIABLE: &str = "ETCD_LAB_HOME";

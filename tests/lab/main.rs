@@ -18,11 +18,11 @@ use std::process::ExitCode;
 use clap::{Parser, ValueEnum as _};
 
 use arguments::{Action, Arguments, ReleaseStep, Up};
-use lab::program::Program;
-use lab::provider::{self, Cli, Provider};
+use lab::peers::program::Program;
+use lab::peers::provider::{self, Cli, Provider};
 use lab::{
-    Home, Host, Lab, Spec, archive, bench, demo, lab as labs, preflight, prerequisite, progress,
-    release, upstream,
+    Home, Host, Lab, Spec, bench, containers::lab as labs, demo, peers::archive, peers::upstream,
+    prerequisite, progress, release, runner::preflight,
 };
 
 /// Prints a line, and tolerates a reader that has closed the pipe.

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use serde::Serialize;
 
 use crate::Outcome;
-use lab::program::{self, Program};
+use lab::peers::program::{self, Program};
 use lab::{Family, Home, Host, Lab, Release};
 
 /// `cargo lab status --json`. Fields are added, never renamed.
@@ -106,7 +106,7 @@ fn lab_status(lab: &Lab) -> LabStatus {
     LabStatus {
         name: lab.name().to_owned(),
         directory: lab.directory().to_owned(),
-        bridge: lab.network().map(lab::bridge::Network::bridge),
+        bridge: lab.network().map(lab::containers::bridge::Network::bridge),
         gateway: gateway(Family::V4),
         gateway_v6: gateway(Family::V6),
         hosts: lab.hosts().iter().map(host_status).collect(),

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use lab::run::{Outcome, Report};
-use lab::stage::Stage;
+use lab::runner::run::{Outcome, Report};
+use lab::runner::stage::Stage;
 use lab::suite::{Finished, Selection, Verdict};
 use lab::tier::Tier;
-use lab::{Home, command, preflight, times};
+use lab::{Home, command, runner::preflight, runner::times};
 
 use crate::say;
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use lab::runner::stage::Stage;
 use lab::soak::{Journal, Status};
-use lab::stage::Stage;
 use lab::suite::{Selection, Verdict};
 use lab::tier::{self, Table, Tier};
-use lab::{Home, preflight, progress, run};
+use lab::{Home, progress, runner::preflight, runner::run};
 
 use crate::arguments::{Soak, Test};
 use crate::{Outcome, say, summary};

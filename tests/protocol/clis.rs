@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use lab::{
     Home,
-    cli::{Cli, has_newest_terraform_or_skip, has_terraform_or_skip},
+    peers::cli::{Cli, has_newest_terraform_or_skip, has_terraform_or_skip},
 };
 use tests::{Outcome, client::Failure};
 use tokio::process::Command;

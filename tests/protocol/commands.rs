@@ -145,13 +145,16 @@ async fn completion_scripts_complete_commands_and_flags() -> Outcome {
 async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome {
     let home = tempfile::tempdir()?;
     let lab = lab::Home::open()?;
-    let mut source = lab::archive::ensure_defaults(&lab)?;
+    let mut source = lab::peers::archive::ensure_defaults(&lab)?;
     for name in ["one", "two"] {
         let output = Command::new(program()?)
             .args(["mirror", name])
             .current_dir(home.path())
             .env("ETCD_DOWNLOAD_MIRROR", &source)
-            .envs(lab::archive::sha256sums(&lab).map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path)))
+            .envs(
+                lab::peers::archive::sha256sums(&lab)
+                    .map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path)),
+            )
             .output()
             .await?;
         let printed = String::from_utf8_lossy(&output.stdout);
@@ -166,7 +169,7 @@ async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome 
         .args(["mirror", "two"])
         .current_dir(home.path())
         .env("ETCD_DOWNLOAD_MIRROR", &source)
-        .envs(lab::archive::sha256sums(&lab).map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path)))
+        .envs(lab::peers::archive::sha256sums(&lab).map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path)))
         .output()
         .await?;
     assert!(output.status.success(), "{output:?}");

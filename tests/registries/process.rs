@@ -2,7 +2,7 @@
 
 use std::{ffi::OsStr, path::PathBuf, process::Stdio, time::Duration};
 
-use lab::{Home, program::Program};
+use lab::{Home, peers::program::Program};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, BufReader},
     process::{Child, Command},

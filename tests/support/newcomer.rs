@@ -11,9 +11,9 @@ use std::{
 
 use lab::{
     Home,
-    cli::Cli,
+    containers::workstation::{UNPRIVILEGED_ID, Workstation},
+    peers::cli::Cli,
     prerequisite, release, repository,
-    workstation::{UNPRIVILEGED_ID, Workstation},
 };
 
 use crate::{Run, Site, page::code, workdir};
@@ -110,7 +110,7 @@ impl<'a> Newcomer<'a> {
     /// fails. A user of Terraform types `terraform` where the page has `tofu`.
     pub fn follow(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
         let home = Home::open()?;
-        let sums = lab::archive::sha256sums(&home);
+        let sums = lab::peers::archive::sha256sums(&home);
         let archives = self.site.archives();
         let mut commands = self.read(commands);
         if matches!(self.site.cli, Cli::Terraform | Cli::NewestTerraform) {

@@ -37,7 +37,7 @@ impl Site {
     /// Boots hosts and creates an empty working directory.
     pub fn new(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
-        let archives = lab::archive::ensure(&home)?;
+        let archives = lab::peers::archive::ensure(&home)?;
         let workdir = Workdir::new(home)?;
         let name = format!("{name}-{}", std::process::id());
         let lab = Lab::up(&workdir.home, &Spec::ephemeral(&name, hosts))?;
@@ -88,7 +88,7 @@ impl Site {
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(name).join("main.tf");
         let version = format!(
             "  version             = \"{}\"\n",
-            lab::program::Program::newest("etcd")?.version
+            lab::peers::program::Program::newest("etcd")?.version
         );
         let text = fs::read_to_string(from)?;
         assert!(

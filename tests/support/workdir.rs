@@ -10,7 +10,7 @@ use std::{
 
 use lab::{
     Home,
-    provider::{Cli, Provider},
+    peers::provider::{Cli, Provider},
 };
 use serde_json::Value as Json;
 

@@ -3,7 +3,7 @@
 
 use std::{error::Error, path::Path};
 
-use lab::{Host, HostSpec, Lab, Release, bridge::Family, build_host};
+use lab::{Host, HostSpec, Lab, Release, containers::bridge::Family, containers::build_host};
 use registries::{Options, RegistryServer};
 use serde_json::Value as Json;
 use tests::{Workdir, footprint};

@@ -12,7 +12,7 @@ use lab::{
     Home, Host,
     bucket::{self, Bucket},
     command::copy_environment,
-    provider::{Cli, Provider},
+    peers::provider::{Cli, Provider},
     release::Earlier,
     talos::Site,
 };
@@ -39,7 +39,7 @@ impl Tree {
         let home = Home::open()?;
         let provider = workdir::provider(&home)?;
         lab::prerequisite::for_examples(&home)?;
-        lab::upstream::ensure(&home)?;
+        lab::peers::upstream::ensure(&home)?;
         let directory = tempfile::tempdir()?;
         let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../terragrunt-examples");
         for name in ["live", "modules"] {

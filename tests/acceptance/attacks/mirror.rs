@@ -10,7 +10,7 @@ use std::{
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site};
 
-use crate::downloads::Mirror;
+use crate::transport::downloads::Mirror;
 
 const RELEASE: &str = "etcd/v3.5.35";
 const NAME: &str = "etcd-v3.5.35-linux-amd64";

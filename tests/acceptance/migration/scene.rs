@@ -2,7 +2,7 @@
 
 use std::{error::Error, fs, ops::Deref, path::PathBuf, process::Command};
 
-use lab::{Home, Host, HostSpec, program::Program};
+use lab::{Home, Host, HostSpec, peers::program::Program};
 use serde_json::{Value as Json, json};
 use tests::{
     Outcome, Run, Site,
@@ -10,7 +10,7 @@ use tests::{
     writer::{Endpoint, while_writing_to},
 };
 
-use crate::killed::{Kill, apply_with_kills};
+use crate::lifecycle::killed::{Kill, apply_with_kills};
 
 /// Where the old members have their certificates, with kubeadm's file names.
 pub(super) const PKI: &str = "/etc/kubernetes/pki/etcd";

@@ -4,11 +4,11 @@
 
 use std::{error::Error, fs, path::Path};
 
-use lab::{Home, Host, HostSpec, Release, program::Program};
+use lab::{Home, Host, HostSpec, Release, peers::program::Program};
 use serde_json::Value as Json;
 use tests::{Outcome, Site, cluster::until, newcomer::Newcomer, page::code};
 
-use crate::installation::get_started;
+use crate::manual::installation::get_started;
 
 pub(super) const GUIDE: &str = "docs/guides/clients.md";
 

@@ -15,8 +15,8 @@ use tests::{
 };
 
 use crate::{
-    killed::{Kill, apply_and_kill, apply_with_kills},
-    nodes::on,
+    lifecycle::killed::{Kill, apply_and_kill, apply_with_kills},
+    operations::nodes::on,
 };
 
 /// How long an apply continues after a host fails. This exceeds an election.

@@ -6,7 +6,7 @@ use std::{error::Error, fs, process::Command};
 use lab::{Access, Host, HostSpec, Release};
 use tests::{Outcome, Run, Site, cluster::until};
 
-use crate::ssh::{RECIPIENT, shell};
+use crate::transport::ssh::{RECIPIENT, shell};
 
 const CLUSTER: &str = "etcd_cluster.demo";
 

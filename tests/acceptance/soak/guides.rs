@@ -4,12 +4,12 @@
 
 use std::{error::Error, fs};
 
-use lab::{Family, HostSpec, Release, bucket::Bucket, cli::Cli};
+use lab::{Family, HostSpec, Release, bucket::Bucket, peers::cli::Cli};
 use tests::{Outcome, Run, Site, cluster::until, newcomer::Newcomer, page::code};
 
 use crate::{
     backups::{Age, guide, schedule},
-    installation::get_started,
+    manual::installation::get_started,
 };
 
 const START: &str = "docs/guides/getting-started.md";
@@ -21,7 +21,7 @@ fn the_guides_can_be_followed_with_opentofu() -> Outcome {
 
 #[test]
 fn the_guides_can_be_followed_with_terraform() -> Outcome {
-    if !lab::cli::has_terraform_or_skip() {
+    if !lab::peers::cli::has_terraform_or_skip() {
         return Ok(());
     }
     follow_twice(Cli::NewestTerraform)

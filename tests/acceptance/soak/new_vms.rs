@@ -6,7 +6,7 @@ use lab::{Home, HostSpec, Release};
 use serde_json::json;
 use tests::{Outcome, Run, Site, Workdir, cluster::until};
 
-use crate::ssh::{RECIPIENT, shell, until_waiting};
+use crate::transport::ssh::{RECIPIENT, shell, until_waiting};
 
 /// Replaces `vms.tf`: creating a VM writes its user data, and the test boots a host with that.
 const VMS: &str = r#"
@@ -42,7 +42,7 @@ fn example(file: &str) -> io::Result<String> {
 #[test]
 fn the_example_is_valid_with_the_proxmox_provider() -> Outcome {
     let home = Home::open()?;
-    lab::upstream::ensure(&home)?;
+    lab::peers::upstream::ensure(&home)?;
     let workdir = Workdir::new(home)?;
     for file in ["main.tf", "vms.tf"] {
         workdir.write(file, &example(file)?)?;

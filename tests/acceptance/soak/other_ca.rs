@@ -11,8 +11,8 @@ use std::{
 use tests::{Outcome, Site, page::code};
 
 use crate::{
-    certificates::GUIDE,
-    killed::{Kill, apply_and_kill, apply_with_kills},
+    lifecycle::killed::{Kill, apply_and_kill, apply_with_kills},
+    pki::certificates::GUIDE,
 };
 
 const ISSUER: &str = "issuer              = etcd_step_ca.main.issuer\n";

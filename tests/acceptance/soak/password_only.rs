@@ -6,8 +6,8 @@ use serde_json::json;
 use tests::{Outcome, Site, page::code};
 
 use crate::{
+    access::clients::password_only::{ON, Scene, TOKEN_KEYS},
     backups::{GUIDE as BACKUPS, TAKE, log_in, schedule},
-    clients::password_only::{ON, Scene, TOKEN_KEYS},
 };
 
 const OPERATOR: &str = "--user ops:ops-password";

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use cloud::Cloud;
-use lab::{Home, program::Program};
+use lab::{Home, peers::program::Program};
 use serde_json::Value as Json;
 use tests::{Outcome, cluster::until, page::code};
 
@@ -13,7 +13,7 @@ use crate::{
         TAKE, found, peak_heap_kib,
         point_in_time::{GUIDE, Scene, timelines},
     },
-    nodes::on,
+    operations::nodes::on,
 };
 
 #[test]

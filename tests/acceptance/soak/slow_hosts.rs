@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use lab::Host;
 use tests::{Outcome, Site};
 
-use crate::ssh::shell;
+use crate::transport::ssh::shell;
 
 const CLUSTER: &str = "etcd_cluster.demo";
 

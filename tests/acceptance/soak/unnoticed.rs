@@ -5,8 +5,8 @@ use std::{error::Error, io::Write as _};
 
 use lab::{
     Home, HostSpec, Release,
-    clients::{self, Report},
-    program::Program,
+    containers::clients::{self, Report},
+    peers::program::Program,
 };
 use tests::{Outcome, Site, page::code};
 

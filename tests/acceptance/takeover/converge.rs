@@ -3,7 +3,7 @@
 
 use std::{error::Error, fs};
 
-use lab::{Home, HostSpec, Release, program::Program};
+use lab::{Home, HostSpec, Release, peers::program::Program};
 use tests::{Outcome, Run, Site, cluster::until};
 
 use super::{LAYOUTS, OLDER, OlderCa};
@@ -128,7 +128,8 @@ mod soak {
         single.site.write("main.tf", &text)?;
         single.site.apply()?.expect_ok();
         let host = &single.site.hosts()[0];
-        let response = crate::clients::gateway::read(host, "/etc/etcd/ssl/etcd-demo-1-client", "")?;
+        let response =
+            crate::access::clients::gateway::read(host, "/etc/etcd/ssl/etcd-demo-1-client", "")?;
         assert!(response.contains("cluster_id"), "{response}");
         single.site.expect_no_change()?;
         single.site.down()

@@ -3,14 +3,14 @@
 
 use std::{error::Error, fs};
 
-use lab::{Home, program::Program};
+use lab::{Home, peers::program::Program};
 use tests::{
     Outcome,
     cluster::until,
     layouts::{Layout, Unmanaged},
 };
 
-use crate::killed::{Kill, apply_with_kills, apply_with_recorded_kills};
+use crate::lifecycle::killed::{Kill, apply_with_kills, apply_with_recorded_kills};
 
 /// The hosts are prepared without a member, because the script needs the step binaries.
 const EMPTY: Layout = Layout { name: "ansible", version: "3.5.35", scheme: "https", script: "" };

@@ -7,13 +7,13 @@ use std::thread;
 use serde_json::json;
 
 use super::{Error, Figures, Goal, disk, memory, place, restore, timed};
-use crate::bridge::Family;
 use crate::bucket::{self, Bucket};
 use crate::command;
+use crate::containers::bridge::Family;
+use crate::containers::host::Host;
 use crate::home::Home;
-use crate::host::Host;
-use crate::program::Program;
-use crate::provider::Provider;
+use crate::peers::program::Program;
+use crate::peers::provider::Provider;
 
 /// The peak: three copies of the database on each member's host, and two in the bucket.
 pub(super) const DISK_GB: u64 = 31;

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use super::{Error, timed};
 use crate::command::{self, command};
+use crate::containers::lab::Lab;
 use crate::home::{self, Home};
-use crate::lab::Lab;
-use crate::prebuilt::archive_name;
-use crate::program::Program;
-use crate::provider::{Cli, Provider};
+use crate::peers::prebuilt::archive_name;
+use crate::peers::program::Program;
+use crate::peers::provider::{Cli, Provider};
 
 /// Time for etcd alone to become healthy; it takes about 2 s.
 const HEALTHY_WITHIN: Duration = Duration::from_mins(1);

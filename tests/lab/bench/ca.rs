@@ -5,7 +5,7 @@ use std::{path::Path, process::Command};
 use serde_json::json;
 
 use super::{Error, Figures, Goal, backup, place, timed};
-use crate::{command, home::Home, program::Program, provider::Provider};
+use crate::{command, home::Home, peers::program::Program, peers::provider::Provider};
 
 /// Runs a member's renewal service ten times.
 const RENEW: &str =

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value as Json, json};
 
 use super::{Error, Figures, Goal, place, timed};
-use crate::{home::Home, provider::Provider};
+use crate::{home::Home, peers::provider::Provider};
 
 /// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(

@@ -8,7 +8,7 @@ use std::time::Instant;
 use super::{Error, Figures, Goal, baseline, memory, place};
 use crate::command::command;
 use crate::home::Home;
-use crate::provider::Provider;
+use crate::peers::provider::Provider;
 
 /// Hosts, and so members of each cluster.
 const HOSTS: usize = 3;

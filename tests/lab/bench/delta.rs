@@ -4,10 +4,10 @@ use std::path::Path;
 
 use super::backup::{self, FREE_MEMORY, HELPER};
 use super::{Error, Figures, Goal, disk, place};
-use crate::bridge::Family;
 use crate::bucket::Bucket;
+use crate::containers::bridge::Family;
 use crate::home::Home;
-use crate::provider::Provider;
+use crate::peers::provider::Provider;
 
 /// The peak: the database, its WAL, and a snapshot in the bucket.
 pub(super) const DISK_GB: u64 = 20;

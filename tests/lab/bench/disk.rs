@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::Error;
-use crate::preflight;
+use crate::runner::preflight;
 
 /// Fails unless the file system of each directory has `needed_gb` free for the benchmark `part`.
 pub(super) fn require(

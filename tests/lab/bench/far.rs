@@ -5,10 +5,10 @@ use std::path::Path;
 use serde_json::json;
 
 use super::{Error, Figures, Goal, place};
+use crate::containers::link::Link;
 use crate::home::Home;
-use crate::link::Link;
-use crate::mirror;
-use crate::provider::Provider;
+use crate::peers::mirror;
+use crate::peers::provider::Provider;
 
 /// A value of `download.delivery`, with the rows of the duration and of the bytes sent.
 struct Case {

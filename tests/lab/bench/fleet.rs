@@ -6,7 +6,7 @@
 use std::{fs, io, path::Path};
 
 use super::{Error, Figures, Goal, memory, place};
-use crate::{home::Home, provider::Provider};
+use crate::{home::Home, peers::provider::Provider};
 
 const HOSTS: usize = 8;
 

@@ -14,9 +14,9 @@ use super::place::Place;
 use super::{Error, Figures, Goal, baseline, memory, timed};
 use crate::command::{self, command};
 use crate::home::{self, Home};
-use crate::program::Program;
-use crate::provider::Provider;
-use crate::workspace;
+use crate::peers::program::Program;
+use crate::peers::provider::Provider;
+use crate::runner::workspace;
 
 /// Size of the image, in bytes.
 const SIZE: u64 = 1 << 30;

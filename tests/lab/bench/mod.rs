@@ -28,17 +28,17 @@ use clap::ValueEnum;
 pub use figures::Figures;
 use figures::Goal;
 
-use crate::archive;
 use crate::bucket;
 use crate::command;
+use crate::containers::host;
+use crate::containers::lab;
 use crate::home::{self, Home};
-use crate::host;
-use crate::lab;
+use crate::peers::archive;
+use crate::peers::program;
+use crate::peers::provider::{self, Provider};
 use crate::prerequisite;
-use crate::program;
 use crate::progress;
-use crate::provider::{self, Provider};
-use crate::workspace;
+use crate::runner::workspace;
 
 /// A figure could not be measured.
 #[derive(Debug, thiserror::Error)]

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value as Json, json};
 
 use super::{Error, timed};
-use crate::base::Release;
 use crate::command;
+use crate::containers::base::Release;
+use crate::containers::host::Host;
+use crate::containers::lab::Lab;
+use crate::containers::spec::{HostSpec, Spec};
 use crate::home::{self, Home};
-use crate::host::Host;
-use crate::lab::Lab;
-use crate::provider::{Cli, Provider};
+use crate::peers::provider::{Cli, Provider};
 use crate::repository;
-use crate::spec::{HostSpec, Spec};
 
 /// A lab of new hosts.
 pub(super) fn lab(home: &Home, hosts: usize) -> Result<Lab, Error> {

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use super::{Error, Figures, Goal, place};
 use crate::{
-    base::Release,
-    clients,
+    containers::base::Release,
+    containers::clients,
+    containers::lab::Lab,
+    containers::spec::{HostSpec, Spec},
     home::Home,
-    lab::Lab,
-    provider::Provider,
-    spec::{HostSpec, Spec},
+    peers::provider::Provider,
 };
 
 const TLS: [&str; 3] = [

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use super::{Error, backup, disk, timed};
 use crate::bucket::Bucket;
 use crate::command::{self, command};
+use crate::containers::host::Host;
 use crate::home::Home;
-use crate::host::Host;
-use crate::program::Program;
+use crate::peers::program::Program;
 
 /// Turns an unencrypted snapshot into a data directory.
 const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db

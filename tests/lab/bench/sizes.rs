@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::{Error, Figures, Goal, backup, disk, memory, place, timed};
-use crate::bridge::Family;
 use crate::bucket::Bucket;
+use crate::containers::bridge::Family;
 use crate::home::Home;
-use crate::provider::Provider;
+use crate::peers::provider::Provider;
 
 /// The peak: three copies of the larger database, the WAL, and the host.
 pub(super) const DISK_GB: u64 = 27;

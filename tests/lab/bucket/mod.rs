@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::command;
 use crate::home;
-use crate::program;
+use crate::peers::program;
 pub use client::Client;
 pub use server::{MINIO_KMS_KEY, Server};
 

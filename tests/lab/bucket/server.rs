@@ -9,8 +9,8 @@ use std::process::Command;
 use super::{Error, KEY, SECRET};
 use crate::command::{self, command};
 use crate::home::Home;
+use crate::peers::program::{self, Program};
 use crate::prerequisite;
-use crate::program::{self, Program};
 use crate::suite::note;
 
 /// Garage accepts only keys of this form.

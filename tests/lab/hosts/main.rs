@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lab::lab::sweep;
+use lab::containers::lab::sweep;
 use lab::{Access, Home, HostSpec, Lab, Release, Spec};
 
 type Outcome = Result<(), Box<dyn Error>>;

@@ -17,7 +17,7 @@ use crate::home::{self, Home};
 use crate::platform::{Architecture, Platform};
 use crate::prerequisite;
 use crate::repository;
-use crate::workspace::{self, PROVIDER};
+use crate::runner::workspace::{self, PROVIDER};
 
 /// The registry manifest in the repository.
 const MANIFEST: &str = "terraform-registry-manifest.json";

@@ -9,7 +9,7 @@ use crate::command::{self, command};
 use crate::home::{self, Home};
 use crate::prerequisite;
 use crate::repository;
-use crate::workspace::{self, HELPER, PROVIDER};
+use crate::runner::workspace::{self, HELPER, PROVIDER};
 
 /// Each release and its commit. `v0` is the build from before 0.1.0, as in `tests/fixtures`.
 const COMMITS: [(&str, &str); 7] = [

@@ -16,7 +16,7 @@ pub use version::prepare;
 use crate::command;
 use crate::home;
 use crate::prerequisite;
-use crate::workspace;
+use crate::runner::workspace;
 
 /// The version of these sources.
 const VERSION: &str = env!("CARGO_PKG_VERSION");

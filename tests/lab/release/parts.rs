@@ -11,7 +11,7 @@ use crate::home::{self, Home};
 use crate::platform::{Architecture, Platform};
 use crate::prerequisite;
 use crate::repository;
-use crate::workspace::{self, HELPER, PROVIDER};
+use crate::runner::workspace::{self, HELPER, PROVIDER};
 
 /// Builds the helper for hosts of an architecture, and returns its path.
 pub fn build_helper(home: &Home, architecture: Architecture) -> Result<PathBuf, Error> {

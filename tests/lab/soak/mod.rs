@@ -12,11 +12,11 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use crate::change::Change;
-use crate::cli::Cli;
 use crate::home::Home;
+use crate::peers::cli::Cli;
 use crate::prerequisite;
 use crate::repository;
+use crate::runner::change::Change;
 use crate::tier::{Table, Tier};
 use verdicts::{Entry, Verdicts};
 pub use verdicts::{Mark, Status};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::change::{Change, Concern};
+use crate::runner::change::{Change, Concern};
 
 /// What a line says about a test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use crate::command;
 use crate::progress;
+use crate::runner::workspace::TestProgram;
 use crate::soak::{self, Mark};
-use crate::workspace::TestProgram;
 pub(crate) use order::Order;
 pub(crate) use pool::Pool;
 pub use selection::{Selection, Shard};

@@ -5,9 +5,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::Selection;
-use crate::change::Change;
 use crate::home::Home;
-use crate::times;
+use crate::runner::change::Change;
+use crate::runner::times;
 
 /// Under a time budget, the tests that this many commits and the uncommitted changes concern run
 /// first.

@@ -13,10 +13,10 @@ use std::process::{Child, Command, Stdio};
 
 use crate::command::{self, command};
 use crate::home::Home;
+use crate::peers::program::{self, Program};
 use crate::process::Process;
-use crate::program::{self, Program};
 use crate::suite::note;
-use crate::{cgroup, prerequisite, repository};
+use crate::{containers::cgroup, prerequisite, repository};
 
 /// A site or a node could not be started or stopped.
 #[derive(Debug, thiserror::Error)]

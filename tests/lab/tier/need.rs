@@ -8,13 +8,13 @@ use std::error::Error;
 use std::sync::OnceLock;
 use std::thread;
 
-use crate::archive;
-use crate::base::{self, Release};
 use crate::command;
+use crate::containers::base::{self, Release};
+use crate::containers::workstation::Workstation;
 use crate::home::Home;
+use crate::peers::archive;
+use crate::peers::program::Program;
 use crate::prerequisite;
-use crate::program::Program;
-use crate::workstation::Workstation;
 
 /// The need of a test that runs commands on a new user's machine.
 pub(crate) const WORKSTATION: &str = "workstation";

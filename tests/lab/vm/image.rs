@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use sha2::{Digest, Sha256};
 
 use super::{Error, file_error};
-use crate::base::Release;
 use crate::command::{self, command};
+use crate::containers::base::Release;
+use crate::containers::package;
 use crate::home::{self, Home};
-use crate::package;
 use crate::platform::Architecture;
 use crate::progress;
 

@@ -14,12 +14,12 @@ use std::process::{Child, Command};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::base;
-use crate::bridge::{Family, Network};
 use crate::command::{self, command, run};
-use crate::credentials;
+use crate::containers::base;
+use crate::containers::bridge::{Family, Network};
+use crate::containers::credentials;
+use crate::containers::lab::Lab;
 use crate::home::{self, Home};
-use crate::lab::Lab;
 use crate::prerequisite;
 use crate::progress;
 pub use image::{CLOUD_IMAGE_VARIABLE, Image};

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fs, path::PathBuf, process::Stdio, time::Duration};
 
-use lab::{Home, cli::Cli, program::Program};
+use lab::{Home, peers::cli::Cli, peers::program::Program};
 use proxmox_server::{ROOT_PASSWORD, ROOT_TOKEN, Server, Spec};
 use tokio::process::Command;
 

@@ -78,8 +78,8 @@ pub fn keep_resource(directory: &Path, type_name: &str) -> Outcome {
 fn write_state(release: &str, fixture: &serde_json::Value) -> Outcome {
     // The lab builds its own etcd and step-ca. A state is read with the checksums of its release,
     // so they come first.
-    let sums =
-        lab::archive::sha256sums(&Home::open()?).map_or(Ok(String::new()), fs::read_to_string)?;
+    let sums = lab::peers::archive::sha256sums(&Home::open()?)
+        .map_or(Ok(String::new()), fs::read_to_string)?;
     write(&format!("SHA256SUMS-{release}"), sums)?;
     let name = fixture["type"].as_str().ok_or("a resource has no type")?;
     write(&format!("state/{name}-{release}.json"), format!("{fixture:#}\n"))

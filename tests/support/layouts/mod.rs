@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use lab::{Home, Host, HostSpec, Release, program::Program};
+use lab::{Home, Host, HostSpec, Release, peers::program::Program};
 
 use crate::{Outcome, Site, cluster::until};
 

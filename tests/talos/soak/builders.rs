@@ -1,6 +1,6 @@
 //! Build host failures are reported at the right attribute with a hint, and leave nothing behind.
 
-use lab::{HostSpec, Release, build_host};
+use lab::{HostSpec, Release, containers::build_host};
 use tests::Outcome;
 
 use crate::{scene::on_shared, workshop::Workshop};

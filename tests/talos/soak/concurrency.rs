@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, process::Child};
 
-use lab::build_host::{self, GATE};
+use lab::containers::build_host::{self, GATE};
 use registries::Cut;
 use tests::{Outcome, Workdir, cluster::until};
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use lab::build_host;
+use lab::containers::build_host;
 use tests::Outcome;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fs};
 
-use lab::{Home, cli::has_terraform_or_skip, provider::Cli};
+use lab::{Home, peers::cli::has_terraform_or_skip, peers::provider::Cli};
 use tests::Outcome;
 
 use super::example;

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, error::Error, fs, os::unix::fs::PermissionsExt as _};
 
-use lab::{Home, Host, Lab, Release, Spec, build_host};
+use lab::{Home, Host, Lab, Release, Spec, containers::build_host};
 use registries::{Options, RegistryServer};
 use serde_json::json;
 use tests::Outcome;

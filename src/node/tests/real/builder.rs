@@ -1,10 +1,10 @@
 //! A build host with the real podman, a stand-in for the imager's image, and the helper under test.
 
-use lab::{Release, build_host};
+use lab::{Release, containers::build_host};
 
 use crate::harness::Harness;
 
-pub(crate) use lab::build_host::{GATE, IMAGE};
+pub(crate) use lab::containers::build_host::{GATE, IMAGE};
 
 /// The size in bytes of the stand-in's output.
 pub(crate) const SIZE: u64 = (MIB as u64) << 20;

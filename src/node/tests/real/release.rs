@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use lab::{Home, program::Program};
+use lab::{Home, peers::program::Program};
 use prost::bytes::Bytes;
 use tonic::{Response, Status};
 
@@ -34,7 +34,7 @@ pub(crate) fn versions(program: &str) -> Vec<String> {
 impl Archive {
     pub(crate) fn of(program: &str, version: &str) -> Self {
         let home = Home::open().expect("the lab's home");
-        let archives = lab::archive::ensure(&home).expect("the release archives");
+        let archives = lab::peers::archive::ensure(&home).expect("the release archives");
         let directory = archives.join(program).join(format!("v{version}"));
         let missing = || -> ! { panic!("no release archive in {}", directory.display()) };
         let files: Vec<PathBuf> = fs::read_dir(&directory)

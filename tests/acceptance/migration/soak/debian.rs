@@ -2,14 +2,14 @@
 
 use std::{error::Error, fs, process::Command};
 
-use lab::{Family, HostSpec, Release, bucket::Bucket, provider::Cli};
+use lab::{Family, HostSpec, Release, bucket::Bucket, peers::provider::Cli};
 use tests::{Outcome, Run, cluster::until};
 
 use crate::{
-    actions::{ACTIONS, invoke},
     backups::{Age, log_in, schedule},
-    killed::Kill,
+    lifecycle::killed::Kill,
     migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
+    operations::actions::{ACTIONS, invoke},
 };
 
 const ROOT: &str = "admin_user = \"root\"";
@@ -72,7 +72,7 @@ fn two_members_of_etcd_3_4_are_joined_rolled_back_and_migrated() -> Outcome {
 
 #[test]
 fn nothing_that_root_does_harms_members_of_etcd_3_4() -> Outcome {
-    if !lab::cli::has_newest_terraform_or_skip() {
+    if !lab::peers::cli::has_newest_terraform_or_skip() {
         return Ok(());
     }
     let mut scene = packaged("migrate-mixed")?;

@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
-use lab::{Home, Host, HostSpec, Release, program::Program};
+use lab::{Home, Host, HostSpec, Release, peers::program::Program};
 use tests::{Outcome, cluster::until};
 
 use crate::{
-    killed::Kill,
+    lifecycle::killed::Kill,
     migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
 };
 

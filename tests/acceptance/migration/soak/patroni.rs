@@ -10,7 +10,7 @@ use tests::{
 };
 
 use crate::{
-    killed::Kill,
+    lifecycle::killed::Kill,
     migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
 };
 

@@ -16,7 +16,7 @@ use super::{
     faults::{Fault, Targets},
     log::{INTERRUPTED, Log, PROVIDER},
 };
-use crate::killed::{Kill, event};
+use crate::lifecycle::killed::{Kill, event};
 
 /// The number of applies on repaired hosts after which the plan must be empty.
 const TRIES: usize = 3;

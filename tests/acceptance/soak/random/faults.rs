@@ -6,7 +6,7 @@ use lab::{Host, bucket::Bucket};
 use tests::{Outcome, cluster::Member};
 
 use crate::{
-    renewal::{EXPIRED, sign_again},
+    pki::renewal::{EXPIRED, sign_again},
     soak::changes::Fault as Outage,
 };
 

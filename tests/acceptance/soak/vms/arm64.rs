@@ -4,11 +4,11 @@ use lab::{Home, platform::Architecture, vm::Image};
 use tests::Outcome;
 
 use super::{client::Client, scene::Scene};
-use crate::renewal::forced;
+use crate::pki::renewal::forced;
 
 #[test]
 fn a_cluster_mixes_arm64_and_amd64_members() -> Outcome {
-    lab::archive::ensure_for_members(&Home::open()?, Architecture::Arm64)?;
+    lab::peers::archive::ensure_for_members(&Home::open()?, Architecture::Arm64)?;
     let scene = Scene::new("arm64", Image::Plain(Architecture::Arm64), 2)?;
     let scene = scene.with_container_members()?;
     assert_eq!(scene.vm.shell("uname -m")?, "aarch64");

@@ -7,7 +7,7 @@ use super::{
     client::Client,
     scene::{Scene, schedule},
 };
-use crate::{backups::TAKE, renewal::forced};
+use crate::{backups::TAKE, pki::renewal::forced};
 
 fn set_clock(scene: &Scene, offset_minutes: i64) -> Outcome {
     let now = i64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_secs())?;

@@ -5,7 +5,7 @@ use lab::vm::Image;
 use tests::Outcome;
 
 use super::{client::Client, scene::Scene};
-use crate::renewal::forced;
+use crate::pki::renewal::forced;
 
 #[test]
 fn a_member_runs_on_a_cloud_image() -> Outcome {

@@ -21,7 +21,7 @@ use super::{
     client::Client,
     scene::{BACKUPS, Scene, restore, schedule},
 };
-use crate::{backups::TAKE, renewal::forced};
+use crate::{backups::TAKE, pki::renewal::forced};
 
 /// Both files are in their directory on disk, but only one has its content there.
 const PLANT_CONTROL: &str = "

@@ -5,7 +5,7 @@ use std::{error::Error, fs, os::unix::fs::PermissionsExt, path::Path, process::C
 use lab::{
     Family, Home, Host, HostSpec, Release,
     bucket::{self, Bucket, Server},
-    program::Program,
+    peers::program::Program,
 };
 use tests::{Outcome, cluster::Member, page::code};
 

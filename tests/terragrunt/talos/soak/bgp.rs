@@ -3,7 +3,7 @@
 
 use std::{error::Error, fmt::Write as _, fs};
 
-use lab::{Home, Host, HostSpec, Lab, Release, Spec, build_host};
+use lab::{Home, Host, HostSpec, Lab, Release, Spec, containers::build_host};
 use serde_json::Value as Json;
 use tests::{Outcome, cluster::until};
 

@@ -8,7 +8,7 @@ use std::{
 
 use etcd_client::{Client, GetOptions};
 use formats::backup::delta::{Entry, Kind, Timeline};
-use lab::{Home, program::Program};
+use lab::{Home, peers::program::Program};
 use node::delta::{Backlog, CaptureError, Position, capture};
 use tempfile::TempDir;
 use tokio::{

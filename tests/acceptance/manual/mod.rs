@@ -1,0 +1,7 @@
+//! The manual and its examples, followed as a user would.
+
+pub(crate) mod examples;
+pub(crate) mod fleet;
+pub(crate) mod guide_blocks;
+pub(crate) mod installation;
+pub(crate) mod quickstart;
