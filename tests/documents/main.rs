@@ -17,6 +17,7 @@ mod postconditions;
 mod trees;
 mod troubleshooting;
 mod versions;
+mod width;
 
 use std::{
     fs,
