@@ -68,7 +68,8 @@ fn mocks_are_those_of_the_shared_artifacts() -> Outcome {
 
 #[test]
 fn a_cluster_can_be_destroyed_after_its_images_are_deleted() -> Outcome {
-    let tree = Tree::new()?;
+    let mut tree = Tree::new()?;
+    tree.set("TALOS_PROTECTED", "false");
     tree.pretend_artifacts()?;
     let unit = "clusters/cluster-103/config";
     tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
