@@ -20,7 +20,7 @@ code=$?
 # For a unit whose plan failed, report each error, or the whole output if there is none.
 failed='
   .[] | select(.Result == "failed")
-  | [.Cause | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
+  | [.Cause // "it could not be planned" | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
   | "\(.Name): \(($said[] | select(startswith("Error: "))) // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
 
 # For other units, report each status other than ready, each drift, and each problem of a Talos node. Otherwise report

@@ -52,6 +52,16 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
 }
 
 #[test]
+fn a_switch_must_be_a_boolean() -> Outcome {
+    let tree = Tree::new()?;
+    tree.edit(FILE, "# rolling_upgrades = true", "rolling_upgrades = \"yes\"")?;
+    let night = tree.shell("clusters/cluster-103/bootstrap", "sh ../../../nightly.sh")?;
+    assert_eq!(night.code, 1, "{night}");
+    night.expect_output(&format!("rolling_upgrades of {FILE} must be true or false"));
+    Ok(())
+}
+
+#[test]
 fn a_missing_value_stops_its_own_cluster_alone() -> Outcome {
     let tree = Tree::new()?;
     tree.edit(FILE, "  cluster_id    = 103\n", "")?;

@@ -82,6 +82,16 @@ resource "talos_machine_configuration_apply" "update" {
 
   lifecycle {
     replace_triggered_by = [terraform_data.machine[each.key]]
+
+    # Talos' own refusal quotes a diff, whose context can hold secrets.
+    precondition {
+      condition     = var.rolling_upgrades || each.key == var.reboot_node || try(local.observed[each.key].change, "") != "reboot"
+      error_message = "The change needs a reboot of ${each.key}. Nothing was changed. Set rolling_upgrades = true, or apply one node at a time with -var reboot_node=${each.key} -target='talos_machine_configuration_apply.update[\"${each.key}\"]'"
+    }
+    precondition {
+      condition     = var.rolling_upgrades || !startswith(try(local.observed[each.key].change, ""), "rejected")
+      error_message = "Nothing was changed. The configuration of ${each.key} is ${try(local.observed[each.key].change, "")}"
+    }
   }
 
   depends_on = [talos_machine_configuration_apply.node, talos_machine_bootstrap.this, terraform_data.rollout]

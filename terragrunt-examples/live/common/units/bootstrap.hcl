@@ -15,7 +15,7 @@ locals {
 
   # Only a plan or an apply contacts the nodes.
   contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.clusters.destroys
-  depth          = !local.contacts_nodes ? "state" : local.cluster.rolling_upgrades ? "changes" : local.cluster.health_checks ? "health" : "state"
+  depth          = !local.contacts_nodes ? "state" : try(local.cluster.rolling_upgrades ? "changes" : local.cluster.health_checks ? "health" : "state", "state")
 
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
   mock_nodes = merge(

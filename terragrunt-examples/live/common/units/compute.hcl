@@ -18,6 +18,9 @@ locals {
   overrides = merge({ installer_image = null, iso_file_id = null, talos_version = null, kubernetes_version = null }, local.given)
 
   uses_shared_iso = local.overrides.iso_file_id == null
+
+  # The hook `refusal` reports another type.
+  has_firewall = try(tobool(local.cluster.firewall), false)
 }
 
 terraform {
@@ -57,7 +60,7 @@ generate "provider" {
 
 # Ordering only: a VM needs its bridge and its security group.
 dependencies {
-  paths = concat(["../../../common/0-sdn-setup"], local.cluster.firewall ? ["../../../common/1-firewall"] : [])
+  paths = concat(["../../../common/0-sdn-setup"], local.has_firewall ? ["../../../common/1-firewall"] : [])
 }
 
 dependency "registry" {
@@ -86,7 +89,7 @@ inputs = {
   storage_default = local.cluster.storage_default
   network         = local.cluster.network
   node_overrides  = { for node, override in local.cluster.node_overrides : node => { for key, value in merge({}, override) : key => value if key != "config_patches" } }
-  security_group  = local.cluster.firewall ? "talos-${local.cluster.cluster_id}" : null
+  security_group  = local.has_firewall ? "talos-${local.cluster.cluster_id}" : null
   gua_prefix      = lookup(local.prefixes, tostring(local.cluster.cluster_id), null)
 
   # Each VM boots the file on its own Proxmox node. On shared storage, all nodes use the same file.

@@ -45,6 +45,8 @@ observe() {
     if [ "$depth" = changes ]; then
       talos "$1" get machineconfig v1alpha1 -o json 2>/dev/null | jq -j .spec >"$work/$1.running"
       [ -s "$work/$1.running" ] && change=$(change "$1")
+    elif jq -e --arg name "$1" '.observation.was_applied[$name] == false' "$work/state.json" >/dev/null; then
+      change=$(change "$1")
     fi
   fi
   jq -n --arg name "$1" --arg problem "$(problem "$1")" --arg version "$version" --arg change "$change" --argjson is_voter $is_voter \

@@ -73,4 +73,7 @@ while read -r name is_revert mode image; do
 done <<EOF
 $STEPS
 EOF
-for name in $unverified; do await 0 problem "$name" || fail "Every node was reverted, but $complaint. Repair it, and apply again."; done
+for name in $unverified; do
+  await 0 problem "$name" || fail "Every node was reverted, but $complaint. Repair it, and apply again."
+  echo "$name is healthy"
+done

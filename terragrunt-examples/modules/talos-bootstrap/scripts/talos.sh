@@ -47,15 +47,15 @@ send() (
   exit $code
 )
 
-# Prints what the node's configuration would do to it: none, no-reboot, reboot, or why Talos rejects it. Unlike other dry
-# runs, that of mode try does not cancel the rollback of an operator's own try.
+# Prints what the node's configuration would do to it: none, no-reboot, reboot, why Talos rejects it, or nothing if
+# that is unknown. Unlike other dry runs, that of mode try does not cancel the rollback of an operator's own try.
 change() {
   answer=$(send "$1" --mode try --dry-run)
   case $?:$answer in
   0:*"No changes."*) echo none ;;
   0:*) echo no-reboot ;;
   *"can't be applied in immediate mode"*) echo reboot ;;
-  *) echo "rejected: $answer" | tr -s '\n\t ' ' ' ;;
+  *InvalidArgument*) echo "rejected: $answer" | tr -s '\n\t ' ' ' ;;
   esac
 }
 

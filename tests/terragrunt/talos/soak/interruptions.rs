@@ -46,6 +46,20 @@ fn an_unrecorded_bootstrap_is_imported_as_the_plan_says() -> Outcome {
     Ok(())
 }
 
+#[test]
+fn a_change_that_needs_a_reboot_is_refused_until_the_plan_names_the_node() -> Outcome {
+    let cluster = created()?;
+    let tree = &cluster.tree;
+    add(tree, "worker_patches = [jsonencode({ machine = { env = { A = \"s3cret\" } } })]")?;
+    let refused = cluster.apply()?;
+    expect_refusal(&refused, "The change needs a reboot of lunawk01");
+    assert!(!refused.text.contains("s3cret"), "{refused}");
+    let flags = quoted(&refused.text, "-var reboot_node=lunawk01", "lunawk01\"]'")?;
+    tree.shell(BOOTSTRAP, &format!("terragrunt apply -auto-approve {flags}"))?.expect_ok();
+    assert!(cluster.site().log(21)?.contains("mode auto(reboot)"));
+    Ok(())
+}
+
 /// Newer providers cannot be built here. This one also plans a computed attribute that the state
 /// lacks.
 #[test]
