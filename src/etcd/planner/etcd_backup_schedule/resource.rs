@@ -27,7 +27,6 @@ impl OnHosts for Desired {
     const KIND: &'static str = "etcd_backup_schedule";
     const WHAT: &'static str = "backup schedule";
     const MAY_LEAVE: bool = true;
-    /// Hosts as observed at plan, if the change needs paths that the refresh did not observe.
     /// The hosts, if [`needs_other_paths`](super::needs_other_paths).
     type Answers = Option<Observed>;
 

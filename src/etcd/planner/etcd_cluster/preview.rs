@@ -24,10 +24,12 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
         return outlook;
     }
     let mut announced = Vec::new();
-    for (index, update) in (SPLIT.views)(view).iter().enumerate() {
+    for update in &(SPLIT.views)(view) {
         let forecast = Forecast::of(update);
-        // Later updates are forecast without the repairs of earlier ones, which they may need.
-        if index == 0 {
+        // Each update is forecast without the earlier ones. After one that replaces a member, the
+        // checks would still count that member as down.
+        let has_joined = announced.iter().any(|step| matches!(step, Step::AddLearner { .. }));
+        if !has_joined && !outlook.problems.has_errors() {
             steps::refuse(update, &forecast, &mut outlook.problems);
         }
         if let Some(Problem { cause: why, hint, .. }) = forecast.no_version_path {

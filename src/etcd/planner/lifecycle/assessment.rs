@@ -28,6 +28,8 @@ pub struct Update<D: OnHosts> {
     pub changes_state: bool,
     /// `forget_unreachable`.
     pub forgets_unreachable: bool,
+    /// What the validation and the observations have reported.
+    pub problems: Problems,
 }
 
 /// The plan of an update.
@@ -54,13 +56,14 @@ impl<D: OnHosts> Update<D> {
             has_drift: false,
             changes_state: false,
             forgets_unreachable: false,
+            problems: Problems::new(),
         }
     }
 
-    /// Checks the update, and forecasts it once.
-    pub fn assess(&self) -> Assessment {
-        let view = &self.view;
-        let mut problems = D::check(Stage::PlanChange, view);
+    /// Checks the update. Its steps, their checks and the consent come from one forecast.
+    pub fn assess(self) -> Assessment {
+        let (view, mut problems) = (&self.view, self.problems);
+        problems.extend(D::check(Stage::PlanChange, view));
         let mut outlook = D::outlook(view);
         problems.extend(outlook.problems);
         if !self.forgets_unreachable {

@@ -6,7 +6,7 @@ use crate::config::node::{Node, NodeConfig};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are the columns of a table")]
 pub struct Meaning {
-    /// The node keeps its place. With an unchanged `host` it does, even if its address changes.
+    /// The node keeps its place, because its `host` or its address is unchanged.
     pub stays: bool,
     /// The machine is declared to be another one, so the plan cannot rely on the refresh.
     pub is_replaced: bool,
@@ -43,14 +43,17 @@ impl Meaning {
     /// A first `machine` may name the existing machine or a new one. Callers that would risk data
     /// or wait in vain assume the former, and those that would refuse a new machine, the latter.
     #[rustfmt::skip]
-    fn table(machines: [Option<&str>; 2], host: bool, address: bool, tunnel: bool) -> Self {
+    fn table(
+        machines: [Option<&str>; 2], same_host: bool, same_address: bool, same_tunnel: bool,
+    ) -> Self {
         let (is_replaced, is_announced, awaits_boot, keeps_pin) = match machines {
-            [_, None]                 => (false, false, false, host && tunnel),
+            [_, None]                 => (false, false, false, same_host && same_tunnel),
             [was, now] if was == now  => (false, false, false, true),
-            [None, Some(_)]           => (false, true,  !host, false),
+            [None, Some(_)]           => (false, true,  !same_host, false),
             [Some(_), Some(_)]        => (true,  true,  true,  false),
         };
-        Self { stays: host || address, is_replaced, is_announced, awaits_boot, keeps_pin }
+        let stays = same_host || same_address;
+        Self { stays, is_replaced, is_announced, awaits_boot, keeps_pin }
     }
 }
 

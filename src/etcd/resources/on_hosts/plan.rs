@@ -78,7 +78,8 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
             }
         }
     }
-    diagnostics.extend(K::check_plan(&change, &planned));
+    let found = K::check_plan(&change, &planned);
+    diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
     let identity = identity::of(planned.common());
     Plan { planned, private, identity, diagnostics }
 }
@@ -253,9 +254,10 @@ async fn plan_change<K: Kind>(
         has_drift: reports.has_drift(),
         changes_state: planned != prior,
         forgets_unreachable,
+        problems: std::mem::take(diagnostics),
     };
     let assessment = update.assess();
-    diagnostics.extend(assessment.problems);
+    *diagnostics = assessment.problems;
     let planned = &mut planned.common_mut().reports;
     if let Some(steps) = assessment.steps {
         planned.announce(reports, steps);

@@ -212,8 +212,9 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
                 ),
             )
             .hint(
-                "Bring the unhealthy members back first. If a host is permanently lost, remove \
-                 its node or give it another host.",
+                "Bring the unhealthy members back first. If a host is permanently lost, remove its \
+                 node or give it another host. Replace several lost hosts under new node keys, so \
+                 that all of them leave first.",
             );
         return;
     }

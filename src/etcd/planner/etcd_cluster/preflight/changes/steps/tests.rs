@@ -263,3 +263,23 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
         "{steps:?}"
     );
 }
+
+#[test]
+fn a_resumed_move_of_several_nodes_is_checked_at_its_next_join() {
+    let (before, spare) = (running(5, "3.5.21"), desired(7));
+    let moving = |moves: &[(&str, &str)]| {
+        before.with(|next| {
+            for (node, host) in moves {
+                next.nodes.insert(key(node), spare.nodes[&key(host)].clone());
+            }
+        })
+    };
+    // Node 1 has arrived, and the state was not stored.
+    let (halfway, configured) = (moving(&[("1", "6")]), moving(&[("1", "6"), ("2", "7")]));
+    let mut resumed = view(&halfway, configured.clone(), |observed| lose(observed, "5"));
+    (resumed.desired, resumed.before) = (configured.succeeding(&before), Some(before.clone()));
+    *host_mut(&mut resumed.observed, "2") = crate::fixture::bare();
+    let found = reported(&resumed);
+    let error = "error: Cluster k8s: too many members are down to add node 2 (10.0.1.17)";
+    assert!(found.iter().any(|line| line == error), "{found:?}");
+}
