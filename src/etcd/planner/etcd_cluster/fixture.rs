@@ -447,3 +447,15 @@ pub(crate) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> Stri
 pub(crate) fn forecast(desired: &Desired, observed: &Observed) -> Outlook {
     outlook(&View::of(desired.clone(), observed.clone()))
 }
+
+/// Runs one row of the table of preflight checks.
+pub(crate) fn run_check(
+    check: fn(&View<Desired>, &ClusterState<'_>, &mut Problems),
+    before: Option<&Desired>,
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    let view = View { before: before.cloned(), ..View::of(desired.clone(), observed.clone()) };
+    check(&view, &ClusterState::new(desired, observed), problems);
+}

@@ -1,4 +1,4 @@
-//! The rows of the table of checks. Each selects the observations that its check reads.
+//! The rows of the table of checks that combine several checks, or select what a check reads.
 
 use model::{Path, Problem, Problems};
 
@@ -6,18 +6,15 @@ use crate::{
     backup::RestoreConfig,
     config::common::Common,
     etcd_cluster::{
-        change::{
-            Desired,
-            nodes::{forces_new_cluster, joining},
-        },
+        change::nodes::{forces_new_cluster, joining},
         names,
         preflight::{
             View,
-            access::{admin_user, announcement, former_members, password_only},
+            access::{admin_user, former_members},
             backup::{check_on_version_path, too_old},
             certificate_names,
             changes::{
-                ca_rotation::{check_roots, is_ahead, warn},
+                ca_rotation::{is_ahead, warn},
                 combinations::refuse,
                 migration, readdress,
             },
@@ -30,9 +27,8 @@ use crate::{
             },
             new_cluster::{
                 admission::{admit, admit_readdressed, check_name},
-                leftovers::{self, check_leftovers},
                 unfinished_create::check_unfinished_create,
-                unsupported::{check_settings, check_token_files},
+                unsupported::check_token_files,
             },
             warnings,
         },
@@ -45,7 +41,6 @@ use crate::{
         takeover,
     },
     lifecycle::{creation, on_hosts},
-    name::NodeKey,
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -55,14 +50,6 @@ fn with_answers<'a>(view: &'a View, answers: Option<&Observed>) -> ClusterState<
     let mut observed = view.observed.clone();
     observed.hosts.extend(answers.into_iter().flat_map(|answers| answers.hosts.clone()));
     ClusterState::new(&view.desired, &observed)
-}
-
-pub(super) fn settings(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    check_settings(view.before.as_ref(), &view.desired, problems);
-}
-
-pub(super) fn access_changes(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    announcement::announce(view.before.as_ref(), &view.desired, problems);
 }
 
 pub(super) fn certificates_and_tokens(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
@@ -141,16 +128,6 @@ pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, problems: &mut Pr
     }
 }
 
-pub(super) fn planned_readdressing(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    if let Some(places) = &view.answers.places {
-        readdress::warn(&ClusterState::new(&view.desired, places), problems);
-    }
-}
-
-pub(super) fn readdressing(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    readdress::refuse(state, problems);
-}
-
 pub(super) fn unfinished_creation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     if view.replaced.is_none() {
         check_unfinished_create(state, view.own_id(), problems);
@@ -161,28 +138,10 @@ pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Pr
     admit(state, view.own_id(), problems);
 }
 
-pub(super) fn migration_source(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    migration::check_creation(state, problems);
-}
-
-pub(super) fn takeover_source(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    takeover::check(state, problems);
-}
-
 pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     takeover::warn_of_last_backup(state, problems);
     if let Some(before) = &view.before {
         takeover::check_new_credentials(before, state, problems);
-    }
-}
-
-pub(super) fn change_during_takeover(
-    view: &View,
-    state: &ClusterState<'_>,
-    problems: &mut Problems,
-) {
-    if let Some(before) = &view.before {
-        takeover::check_change(before, state, problems);
     }
 }
 
@@ -210,22 +169,42 @@ pub(super) fn resumed_creation(view: &View, _: &ClusterState<'_>, problems: &mut
     on_hosts::warn_resumed(view, problems);
 }
 
-pub(super) fn leftover_members(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    let left = leftovers::leftovers(state);
-    check_leftovers(&view.desired, &left, &view.answers.left, problems);
-}
-
 pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = &view.desired;
     for key in forgotten(state) {
-        report_lost_ledger(&view.desired, key, problems);
+        let fallback = format!(
+            " If there is no backup and the other members are healthy, remove the member from its \
+             host by running this as root, then apply to rejoin it:\n  {}",
+            cleanup_command(desired, key)
+        );
+        let what = format!("Cluster {}", desired.name);
+        creation::forgotten(&what, &desired.nodes[key].host, &fallback, problems);
     }
 }
 
+/// Reports a host that has a member's data directory but no other files of the cluster.
 pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = &view.desired;
     for key in orphaned(state) {
-        if !state.is_gone() && !view.joining.contains(key) {
-            report_unmanaged_data(&view.desired, key, problems);
+        if state.is_gone() || view.joining.contains(key) {
+            continue;
         }
+        let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
+        let (data, command) = (&paths.data, paths.move_aside_command());
+        problems
+            .error(
+                Path::NONE,
+                format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
+                format!(
+                    "{host} has no other files of the cluster, which happens when a host is \
+                     reinstalled and keeps its data disk. The provider does not reuse data that it \
+                     cannot verify. Nothing was changed."
+                ),
+            )
+            .hint(format!(
+                "If the other members are healthy, move the data aside as root and apply. The \
+                 member rejoins and replicates its data from them:\n  {command}"
+            ));
     }
 }
 
@@ -273,18 +252,6 @@ pub(super) fn disks(view: &View, _: &ClusterState<'_>, problems: &mut Problems) 
     data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), problems);
 }
 
-pub(super) fn trusted_roots(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    check_roots(state, problems);
-}
-
-pub(super) fn password_only_clients(
-    view: &View,
-    state: &ClusterState<'_>,
-    problems: &mut Problems,
-) {
-    password_only::check(view.before.as_ref(), state, problems);
-}
-
 pub(super) fn quota(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(before) = &view.before {
         check_quota(before, &with_answers(view, view.answers.sizes.as_ref()), problems);
@@ -315,39 +282,8 @@ pub(super) fn health(_: &View, state: &ClusterState<'_>, problems: &mut Problems
 
 pub(super) fn registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(registered) = &view.answers.registered {
-        let id = view.own_id();
-        check_name(state, id, registered, problems);
+        check_name(state, view.own_id(), registered, problems);
     }
-}
-
-fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
-    let fallback = format!(
-        " If there is no backup and the other members are healthy, remove the member from its \
-         host by running this as root, then apply to rejoin it:\n  {}",
-        cleanup_command(desired, key)
-    );
-    let what = format!("Cluster {}", desired.name);
-    creation::forgotten(&what, &desired.nodes[key].host, &fallback, problems);
-}
-
-/// Reports a host that has a member's data directory but no other files of the cluster.
-fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
-    let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
-    let (data, command) = (&paths.data, paths.move_aside_command());
-    problems
-        .error(
-            Path::NONE,
-            format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
-            format!(
-                "{host} has no other files of the cluster, which happens when a host is \
-                 reinstalled and keeps its data disk. The provider does not reuse data that it \
-                 cannot verify. Nothing was changed."
-            ),
-        )
-        .hint(format!(
-            "If the other members are healthy, move the data aside as root and apply. The member \
-             rejoins and replicates its data from them:\n  {command}"
-        ));
 }
 
 /// Reports a host that runs a different cluster with the same name.

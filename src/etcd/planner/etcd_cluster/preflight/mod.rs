@@ -12,8 +12,13 @@ pub(crate) mod warnings;
 
 use model::Problems;
 
+use self::{
+    access::{announcement, password_only},
+    changes::{ca_rotation, migration, readdress},
+    new_cluster::{leftovers, unsupported},
+};
 use crate::{
-    etcd_cluster::{change::Desired, state::cluster::ClusterState},
+    etcd_cluster::{change::Desired, state::cluster::ClusterState, takeover},
     lifecycle::{
         check::{self, CREATIONS, Row, Stage},
         on_hosts,
@@ -43,8 +48,8 @@ const WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::PlanChan
 
 const CHECKS: &[Row<Find>] = &[
     // Plan only: a plan that fails these checks is never applied.
-    row(PLANS, checks::settings),
-    row(PLANS, checks::access_changes),
+    row(PLANS, unsupported::check_settings),
+    row(PLANS, announcement::announce),
     row(PLANS, checks::certificates_and_tokens),
     row(&[Stage::PlanChange], checks::allowed_changes),
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
@@ -54,22 +59,22 @@ const CHECKS: &[Row<Find>] = &[
     // Hosts that join get the same admission checks as the hosts of a new cluster.
     row(CHANGES, checks::joining_hosts),
     row(CHANGES, checks::new_addresses),
-    row(&[Stage::PlanChange], checks::planned_readdressing),
-    row(&[Stage::Change], checks::readdressing),
+    row(&[Stage::PlanChange], readdress::warn),
+    row(&[Stage::Change], readdress::refuse),
     // Creation checks run again after the lock is taken, because another run may have created the
     // cluster in the meantime.
     row(CREATIONS, checks::unfinished_creation),
     row(CREATIONS, checks::new_hosts),
-    row(CREATIONS, checks::migration_source),
-    row(CREATIONS, checks::takeover_source),
+    row(CREATIONS, migration::check_creation),
+    row(CREATIONS, takeover::check),
     row(PLANS, checks::takeover_credentials),
-    row(CHANGES, checks::change_during_takeover),
+    row(CHANGES, takeover::check_change),
     // Only the hosts can tell whether the name is registered to an unfinished creation of this
     // cluster.
     row(&[Stage::PlanCreation], checks::planned_registration),
     row(&[Stage::Creation], checks::registration),
     row(CREATIONS, checks::resumed_creation),
-    row(CREATIONS, checks::leftover_members),
+    row(CREATIONS, leftovers::check_leftovers),
     // A missing ledger is reported before any other finding about the hosts.
     row(&[Stage::Read, Stage::Removal], checks::lost_ledger),
     row(&[Stage::Read, Stage::PlanChange, Stage::Change], checks::unmanaged_data),
@@ -83,9 +88,9 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanChange], checks::planned_rotation),
     row(&[Stage::Change], checks::unfinished_rotation),
     row(WRITES, checks::disks),
-    row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], checks::trusted_roots),
+    row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], ca_rotation::check_roots),
     // Authentication may have been disabled since the plan.
-    row(WRITES, checks::password_only_clients),
+    row(WRITES, password_only::check),
     // The database may have grown since the plan.
     row(CHANGES, checks::quota),
     row(CHANGES, checks::new_user),

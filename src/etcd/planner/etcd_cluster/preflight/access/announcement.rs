@@ -3,11 +3,13 @@
 use model::{Path, Problems};
 
 use crate::etcd_cluster::{
-    change::Desired,
+    preflight::View,
     spec::access::{Access, AccessPolicy, Admission, Caller},
+    state::cluster::ClusterState,
 };
 
-pub(crate) fn announce(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn announce(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let (before, desired) = (view.before.as_ref(), &view.desired);
     let new = desired.access();
     if let Some(flaw) = new.flaw() {
         problems.push(flaw);
@@ -143,11 +145,18 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::etcd_cluster::{fixture::desired, spec::ClientNames};
+    use crate::{
+        etcd_cluster::{
+            Desired,
+            fixture::{desired, run_check},
+            spec::ClientNames,
+        },
+        observation::observed::Observed,
+    };
 
     fn announced(before: Option<&Desired>, after: &Desired) -> String {
         let mut problems = Problems::default();
-        announce(before, after, &mut problems);
+        run_check(announce, before, after, &Observed::default(), &mut problems);
         assert!(!problems.has_errors());
         let texts: Vec<_> = problems
             .0

@@ -8,6 +8,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
+        preflight::View,
         spec::{config::Config, password_only::ATTRIBUTE},
         state::cluster::ClusterState,
     },
@@ -16,8 +17,8 @@ use crate::{
 
 /// Refuses a creation or a change that could open the client port of a cluster without
 /// authentication.
-pub(crate) fn check(before: Option<&Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
-    let desired = state.desired;
+pub(crate) fn check(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let (before, desired) = (view.before.as_ref(), state.desired);
     if let Some(before) =
         before.filter(|before| before.is_password_only != desired.is_password_only)
     {

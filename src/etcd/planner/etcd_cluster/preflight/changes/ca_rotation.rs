@@ -7,6 +7,7 @@ use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
         phases::transitions::rotate_ca::{configurations, trusted},
+        preflight::View,
         spec::{config::Config, trust::Trust},
         state::{
             cluster::ClusterState, hosts::root_certificate::peer_roots, inputs::voters::tolerance,
@@ -42,7 +43,7 @@ pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
 
 /// Refuses to issue certificates from the new CA while a member may not have loaded
 /// `trusted_roots`.
-pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     let path = desired.trusted_roots.path(&desired.name);
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {

@@ -7,6 +7,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
+        preflight::View,
         spec::config::Config,
         state::{
             cluster::ClusterState,
@@ -25,7 +26,7 @@ pub fn old_data_paths() -> [String; 2] {
 }
 
 /// Checks the creation of a cluster that joins another.
-pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     check_plaintext_port(None, desired, problems);
     if !desired.migration.joins() {

@@ -14,6 +14,7 @@ use crate::{
             Desired,
             nodes::{former_places, joining, staying},
         },
+        preflight::View,
         spec::config::Config,
         state::{
             cluster::ClusterState,
@@ -141,14 +142,15 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
 }
 
 /// Only warns at plan time, because the same apply may still open the firewall.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
-    if let Some((why, hint)) = connectivity_problem(state) {
+pub(crate) fn warn(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let Some(places) = &view.answers.places else { return };
+    if let Some((why, hint)) = connectivity_problem(&ClusterState::new(&view.desired, places)) {
         problems.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
     }
 }
 
 /// Refuses to restart the first member at an address that the others cannot reach.
-pub(crate) fn refuse(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn refuse(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some((why, hint)) = connectivity_problem(state) {
         problems
             .error(

@@ -12,6 +12,7 @@ use crate::{
     config::{address, common::Common},
     etcd_cluster::{
         change::Desired,
+        preflight::View,
         state::{
             cluster::ClusterState,
             inputs::manifest::{Manifest, discard_command},
@@ -78,14 +79,11 @@ impl Leftover {
     }
 }
 
-/// Warns about leftovers that will be removed, or refuses if they may hold data. `probes` are the
-/// results of probing each host at [`Leftover::reach`].
-pub(crate) fn check_leftovers(
-    desired: &Desired,
-    left: &[Leftover],
-    probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
-    problems: &mut Problems,
-) {
+/// Warns about leftovers that will be removed, or refuses if they may hold data. `answers.left` has
+/// the results of probing each host at [`Leftover::reach`].
+pub(crate) fn check_leftovers(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let (desired, probes) = (state.desired, &view.answers.left);
+    let left = &leftovers(state);
     let Some(first) = left.first() else { return };
     let name = &desired.name;
     let hosts: Vec<String> = left.iter().map(|left| desired.label(&left.key)).collect();

@@ -8,6 +8,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
+        preflight::View,
         spec::{config::Config, trust::Trust},
         state::cluster::ClusterState,
     },
@@ -20,7 +21,8 @@ use crate::{
 const FIRST_WITH_HOSTNAME_LIST: Version = Version::new(3, 5, 15);
 
 /// Reports unsupported settings as errors, or as warnings if `before` already has them.
-pub(crate) fn check_settings(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    let (before, desired) = (view.before.as_ref(), &view.desired);
     let existing = before.map(faults).unwrap_or_default().0;
     let leaves_takeover =
         before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;

@@ -3,7 +3,6 @@
 use expect_test::expect;
 
 use super::*;
-use crate::etcd_cluster::state::cluster::ClusterState;
 
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
@@ -49,7 +48,7 @@ fn other_changes_wait_until_members_have_converged() {
     let (before, observed) = adopted();
     let message = |next: &Desired| {
         let mut problems = Problems::default();
-        check_change(&before, &ClusterState::new(next, &observed), &mut problems);
+        run_check(check_change, Some(&before), next, &observed, &mut problems);
         problems
             .0
             .into_iter()
@@ -93,7 +92,7 @@ fn a_lost_copy_is_drift_also_after_converging() {
 /// The errors of a plan that converges adopted members.
 fn converge_errors(before: &Desired, desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    check_change(before, &ClusterState::new(desired, observed), &mut problems);
+    run_check(check_change, Some(before), desired, observed, &mut problems);
     let errors = problems.0.into_iter().filter(model::Problem::is_error);
     errors.map(|problem| problem.detail()).collect()
 }

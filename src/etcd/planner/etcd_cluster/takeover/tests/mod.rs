@@ -13,7 +13,7 @@ use crate::{
         findings::drift::drift,
         fixture::{
             bare, config, desired, forecast, host, host_mut, key, observed, observed_as, planned,
-            read, relist, silence, stop,
+            read, relist, run_check, silence, stop,
         },
         names,
         phases::transitions::migrate_certificates::stages_to_issuer,
@@ -104,7 +104,7 @@ fn take(desired: &Desired, observed: &mut Observed, node: &str) {
 
 fn diagnostics(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    check(&ClusterState::new(desired, observed), &mut problems);
+    run_check(check, None, desired, observed, &mut problems);
     let diagnostics = problems.0.iter();
     let diagnostics =
         diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()));

@@ -61,7 +61,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
     let mut host = bare(&finished, &key("1"));
     host.files.insert(format!("{}/member", names::HOME), FileFact::default());
     observed.hosts.insert(key("1"), Fact::Known(host));
-    check_creation(&ClusterState::new(&finished, &observed), &mut found);
+    run_check(check_creation, None, &finished, &observed, &mut found);
     expect![[r#"
         An existing cluster cannot join another
         The migration is not finished

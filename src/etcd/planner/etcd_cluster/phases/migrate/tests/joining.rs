@@ -107,20 +107,25 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
 
 #[test]
 fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
-    let warns = |check: fn(&ClusterState<'_>, &mut Problems), observed: &Observed| {
-        let mut problems = Problems::default();
-        check(&ClusterState::new(&joining(), observed), &mut problems);
+    let names_command = |problems: Problems| {
         problems.0.iter().any(|problem| problem.detail().contains("`etcdctl auth status`"))
     };
-    assert!(warns(check_creation, &Observed::default()));
+    let warns = |observed: &Observed| {
+        let mut problems = Problems::default();
+        warn(&ClusterState::new(&joining(), observed), &mut problems);
+        names_command(problems)
+    };
+    let mut of_creation = Problems::default();
+    run_check(check_creation, None, &joining(), &Observed::default(), &mut of_creation);
+    assert!(names_command(of_creation));
     let mut observed = joined();
-    assert!(!warns(warn, &observed));
+    assert!(!warns(&observed));
     edit_old(&mut observed, OLD[0], |etcd| {
         etcd.version = "3.4.23".to_owned();
     });
-    assert!(warns(warn, &observed));
+    assert!(warns(&observed));
     unlist(&mut observed, |id| OLD.contains(&id));
-    assert!(!warns(warn, &observed));
+    assert!(!warns(&observed));
 }
 
 #[test]

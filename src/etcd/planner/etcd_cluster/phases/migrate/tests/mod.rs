@@ -12,7 +12,7 @@ use crate::{
         change::Desired,
         fixture::{
             self, bare, half_created, host_mut, id, key, lose, lose_data, planned, problems, read,
-            relist, silence,
+            relist, run_check, silence,
         },
         lint::lint,
         names,

@@ -3,7 +3,9 @@ use expect_test::expect;
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{self, desired, etcd_mut, file_mut, host_mut, key, lose, observed, planned},
+        fixture::{
+            self, desired, etcd_mut, file_mut, host_mut, key, lose, observed, planned, run_check,
+        },
         phases::plan::plan,
         render::token_key::{TokenKeyAction, token_key_action},
         spec::{config::Config, restore::Restore},
@@ -61,7 +63,7 @@ fn disabled(mut facts: Observed) -> Observed {
 
 fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> String {
     let mut problems = Problems::default();
-    check(before, &ClusterState::new(desired, facts), &mut problems);
+    run_check(check, before, desired, facts, &mut problems);
     problems.0.into_iter().map(|found| found.detail()).collect()
 }
 

@@ -239,7 +239,7 @@ fn refuses_ports_in_use_and_missing_addresses() {
         let before = desired(3);
         let (configured, mut observed) = changed(change);
         edit_facts(&mut observed);
-        let mut view = preflight::View::of(configured, observed);
+        let mut view = View::of(configured, observed);
         view.before = Some(before);
         let problems = preflight::check(Stage::Change, &view).0.into_iter();
         problems.filter(model::Problem::is_error).map(|problem| problem.summary).collect::<Vec<_>>()

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{config, desired, half_created, host, host_mut, key, read},
+        fixture::{config, desired, half_created, host, host_mut, key, read, run_check},
         state::cluster::ClusterState,
     },
     observation::{
@@ -61,9 +61,10 @@ fn reported_with(
         }
         (left.key.clone(), Fact::Known(host))
     });
-    let probes = probes.collect();
+    let mut view = View::of(desired.clone(), observed.clone());
+    view.answers.left = probes.collect();
     let mut problems = Problems::default();
-    check_leftovers(desired, &left, &probes, &mut problems);
+    check_leftovers(&view, &ClusterState::new(desired, observed), &mut problems);
     let line = |problem: model::Problem| {
         let kind = if problem.is_error() { "error" } else { "warning" };
         format!("{kind}: {} {}", problem.summary, problem.detail())
@@ -141,9 +142,8 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");
-    let left = leftovers(&ClusterState::new(&moved, &observed));
     let mut problems = Problems::default();
-    check_leftovers(&moved, &left, &BTreeMap::new(), &mut problems);
+    run_check(check_leftovers, None, &moved, &observed, &mut problems);
     assert!(problems.has_errors(), "no member was queried");
 }
 

@@ -3,7 +3,7 @@ use model::Problem;
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{config, desired, host_mut, lose, observed, read},
+        fixture::{config, desired, host_mut, lose, observed, read, run_check},
         spec::config::Config,
         state::cluster::ClusterState,
     },
@@ -30,13 +30,13 @@ fn reported(problem: &Problem) -> String {
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     let configured = with(version, extra);
     let mut new = Problems::default();
-    check_settings(None, &configured, &mut new);
+    run_check(check_settings, None, &configured, &Observed::default(), &mut new);
     assert!(new.0.iter().all(Problem::is_error), "{new:?}");
     let mut changed = Problems::default();
-    check_settings(Some(&desired(3)), &configured, &mut changed);
+    run_check(check_settings, Some(&desired(3)), &configured, &Observed::default(), &mut changed);
     assert_eq!(new.0, changed.0);
     let mut standing = Problems::default();
-    check_settings(Some(&configured), &configured, &mut standing);
+    run_check(check_settings, Some(&configured), &configured, &Observed::default(), &mut standing);
     assert_eq!(standing.0.len(), new.0.len());
     assert!(!standing.has_errors(), "{standing:?}");
     new.0.iter().map(reported).collect()
@@ -148,10 +148,10 @@ fn take_over_stays_until_members_can_read_allowed_hostname() {
         let desired = with(version, &[]);
         let before = desired.with(|next| next.trust = Trust::Kept);
         let mut unchanged = Problems::default();
-        check_settings(Some(&before), &before, &mut unchanged);
+        run_check(check_settings, Some(&before), &before, &Observed::default(), &mut unchanged);
         assert!(!unchanged.has_errors(), "{unchanged:?}");
         let mut problems = Problems::default();
-        check_settings(Some(&before), &desired, &mut problems);
+        run_check(check_settings, Some(&before), &desired, &Observed::default(), &mut problems);
         problems.has_errors()
     };
     assert_eq!(["3.5.13", "3.5.14", "3.5.15"].map(is_refused), [true, true, false]);

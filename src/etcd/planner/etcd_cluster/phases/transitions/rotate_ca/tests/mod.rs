@@ -14,7 +14,7 @@ use crate::{
         },
         fixture::{
             bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, rewrite,
-            silence,
+            run_check, silence,
         },
         lint::lint,
         phases::plan::{plan, plan_without_ca},
@@ -303,7 +303,7 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
     configured.trusted_roots = before.trusted_roots.clone();
     let is_refused = |facts: &Observed| {
         let mut problems = Problems::default();
-        check_roots(&ClusterState::new(&configured, facts), &mut problems);
+        run_check(check_roots, None, &configured, facts, &mut problems);
         problems.has_errors()
     };
     assert!(is_refused(&observed(&desired(3))), "they trust one root");
@@ -327,7 +327,7 @@ fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     configured.change.has_new_roots = true;
     let (mut facts, mut problems) = (observed(&before), Problems::default());
     lose(&mut facts, "3");
-    check_roots(&ClusterState::new(&configured, &facts), &mut problems);
+    run_check(check_roots, None, &configured, &facts, &mut problems);
     assert_eq!(problems.0, []);
     assert_eq!(
         configurations(&ClusterState::new(&configured, &facts))[0].verification_path(),
