@@ -7,7 +7,7 @@ use crate::{
         blocker::sentences,
         change::Desired,
         forecast::Forecast,
-        phases::table::SPLIT,
+        phases::transitions::move_nodes,
         preflight::{changes::steps, hosts::unapplied::not_applied},
         spec::config::Config,
         state::{cluster::ClusterState, hosts::root_certificate::reissued},
@@ -24,7 +24,7 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
         return outlook;
     }
     let mut announced = Vec::new();
-    for update in &(SPLIT.views)(view) {
+    for update in &move_nodes::views(view) {
         let forecast = Forecast::of(update);
         // Each update is forecast without the earlier ones. After one that replaces a member, the
         // checks would still count that member as down.

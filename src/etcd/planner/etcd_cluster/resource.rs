@@ -9,7 +9,7 @@ use crate::{
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
         findings::drift::drift,
-        phases::{members::bootstrap::announce_creation, table::SPLIT},
+        phases::{members::bootstrap::announce_creation, transitions::move_nodes},
         preflight::{
             View, check,
             hosts::{machine_loss, total_loss, unapplied::not_applied},
@@ -78,7 +78,7 @@ impl OnHosts for Desired {
     }
 
     fn is_split(&self, desired: &Self) -> bool {
-        (SPLIT.applies)(self, desired)
+        move_nodes::applies(self, desired)
     }
 
     fn partial_updates(
@@ -87,7 +87,7 @@ impl OnHosts for Desired {
         observed: &Observed,
         known: &Observed,
     ) -> Vec<PartialUpdate<Self>> {
-        (SPLIT.updates)(self, desired, observed, known)
+        move_nodes::updates(self, desired, observed, known)
     }
 
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {

@@ -12,15 +12,10 @@ use crate::etcd_cluster::phases::{
     restarts::{prepare_upgrade, restart_on_request, rolling_restart},
     take_over,
     transitions::{
-        migrate_certificates,
-        move_nodes::{self, Split},
-        reconfigure, roll_back, rotate_ca,
+        migrate_certificates, reconfigure, roll_back, rotate_ca,
         stage::{Rollback, Transition},
     },
 };
-
-/// A change that moves several nodes to other machines is applied as one update for each node.
-pub(crate) const SPLIT: Split = move_nodes::SPLIT;
 
 /// An update follows the first transition that applies. Each walks [`PHASES`] once for every
 /// configuration on its way.

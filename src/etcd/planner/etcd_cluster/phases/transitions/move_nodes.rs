@@ -13,21 +13,9 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// A way to divide a change into several updates.
-pub(crate) struct Split {
-    /// Whether it divides the change from the previous configuration to the desired one.
-    pub(crate) applies: fn(&Desired, &Desired) -> bool,
-    /// The updates before the last one, from both configurations, the current observation and that
-    /// of the refresh.
-    pub(crate) updates: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<PartialUpdate<Desired>>,
-    /// The view that previews each update.
-    pub(crate) views: fn(&View<Desired>) -> Vec<View<Desired>>,
-}
-
-pub(crate) const SPLIT: Split = Split { applies, updates, views };
-
-/// After a forced new cluster the other nodes rejoin, whichever machines they are on.
-fn applies(before: &Desired, desired: &Desired) -> bool {
+/// Whether the change takes several updates. After a forced new cluster the other nodes rejoin,
+/// whichever machines they are on.
+pub(crate) fn applies(before: &Desired, desired: &Desired) -> bool {
     moves(before, desired).len() > 1 && !forces_new_cluster(before, desired)
 }
 
@@ -49,7 +37,8 @@ fn order(
     (keys, arrived)
 }
 
-fn updates(
+/// The updates before the last one. `known` is the observation of the refresh.
+pub(crate) fn updates(
     before: &Desired,
     desired: &Desired,
     observed: &Observed,
@@ -65,7 +54,7 @@ fn updates(
 }
 
 /// One view per move, as if it were the only one.
-fn views(view: &View<Desired>) -> Vec<View<Desired>> {
+pub(crate) fn views(view: &View<Desired>) -> Vec<View<Desired>> {
     let Some(before) = view.before.as_ref().filter(|before| applies(before, &view.desired)) else {
         return vec![view.clone()];
     };
