@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use crate::{
     config::node::NodeConfig,
     host::rendered_file::sha256,
+    lifecycle::{
+        assessment::Update,
+        on_hosts::{OnHosts, View},
+    },
     name::{Name, NodeKey},
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::Issuer,
@@ -64,5 +68,19 @@ pub(crate) fn bare() -> HostFacts {
         systemd_version: 252,
         machine_id: "machine-1".to_owned(),
         ..HostFacts::default()
+    }
+}
+
+impl<D: OnHosts> Update<D> {
+    /// An update without drift or new machines.
+    pub(crate) fn of(view: View<D>) -> Self {
+        Self {
+            view,
+            pending: Vec::new(),
+            has_drift: false,
+            changes_state: false,
+            forgets_unreachable: false,
+            problems: model::Problems::new(),
+        }
     }
 }

@@ -69,10 +69,6 @@ impl OnHosts for Desired {
         Outlook::of(&steps, blocked)
     }
 
-    fn is_gone(observed: &Observed) -> bool {
-        observed.is_gone()
-    }
-
     fn drift(&self, observed: &Observed) -> Vec<String> {
         drift(self, observed)
     }

@@ -8,7 +8,7 @@ use crate::{
     host::paths,
     lifecycle::{
         admission,
-        check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
+        check::{ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
         on_hosts,
     },
 };
@@ -16,12 +16,7 @@ use crate::{
 /// The input of every decision about a client certificate.
 pub type View = on_hosts::View<Desired>;
 
-/// The errors and warnings for a client certificate at this stage.
-pub(super) fn check(stage: Stage, view: &View) -> Problems {
-    check::run(&CHECKS, stage, view)
-}
-
-const CHECKS: [Check<View>; 10] = [
+pub(super) const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
@@ -138,13 +133,14 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{bare, config, desired, host, observation_of, problems},
+        lifecycle::on_hosts::OnHosts as _,
         observation::facts::{FileFact, HostFacts},
         pki::trusted_roots::Roots,
     };
 
     fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {
         let view = View::of(desired(), observation_of(host));
-        let problems = check(stage, &view).0.into_iter();
+        let problems = Desired::check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
     }
 
@@ -190,7 +186,7 @@ mod tests {
         let errors = |before: Desired, after: Desired| {
             let mut view = View::of(after, observation_of(host(&before)));
             view.before = Some(before);
-            check(Stage::PlanChange, &view).0.len()
+            Desired::check(Stage::PlanChange, &view).0.len()
         };
         assert_eq!(errors(desired(), revocable.clone()), 1);
         assert_eq!(errors(revocable, desired()), 0);

@@ -1,16 +1,7 @@
-//! The plan, drift and status of a client certificate.
+//! The plan of a client certificate.
 
-use super::{
-    checks::View,
-    desired::Desired,
-    findings::{findings, is_valid},
-    step::Step,
-};
-use crate::{
-    lifecycle::{finding, on_hosts::OnHosts as _},
-    observation::observed::Observed,
-    pki::renewal::unrenewable,
-};
+use super::{checks::View, desired::Desired, findings::findings, step::Step};
+use crate::{lifecycle::finding, observation::observed::Observed};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -44,53 +35,6 @@ pub fn reloaded(view: &View) -> Option<&str> {
     view.desired.reload_unit.as_deref().filter(|_| has_other_roots)
 }
 
-/// The announced steps of a creation, before any host has been observed.
-pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
-    let nodes = desired.nodes.keys().map(|key| {
-        let (label, cluster) = (desired.label(key), &desired.cluster.name);
-        let with = if desired.has_timers { "with" } else { "without" };
-        format!(
-            "issue a client certificate for cluster {cluster} on {label}, {with} a renewal timer"
-        )
-    });
-    nodes.collect()
-}
-
-/// The sorted differences on the observed hosts, one sentence each.
-pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    let mut sentences = finding::drift(desired, observed, |key, host| findings(desired, key, host));
-    let path = &desired.certificate_file;
-    sentences.extend(desired.nodes.keys().filter_map(|key| {
-        let host = observed.host(key)?;
-        let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
-        Some(format!("{}: {why}", desired.label(key)))
-    }));
-    sentences.sort();
-    sentences
-}
-
-/// `ready`, or the hosts without a valid certificate and those that were not observed.
-pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
-    let (mut refused, mut unobserved) = (Vec::new(), Vec::new());
-    for key in desired.nodes.keys() {
-        match observed.host(key) {
-            Some(host) if is_valid(desired, host) => {}
-            Some(_) => refused.push(desired.label(key)),
-            None => unobserved.push(desired.label(key)),
-        }
-    }
-    let mut parts = Vec::new();
-    if !refused.is_empty() {
-        let hosts = refused.join(", ");
-        parts.push(format!("no valid certificate was found on {hosts}"));
-    }
-    if !unobserved.is_empty() {
-        let hosts = unobserved.join(", ");
-        parts.push(format!("the certificate could not be checked on {hosts}"));
-    }
-    if parts.is_empty() { "ready".to_owned() } else { parts.join("; ") }
-}
-
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
@@ -99,7 +43,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{desired, host, observation_of},
-        lifecycle::on_hosts::View,
+        lifecycle::on_hosts::{OnHosts as _, View},
         name::NodeKey,
     };
 
@@ -110,9 +54,9 @@ mod tests {
         let observed = observation_of(host);
         let (steps, blocked) = plan(&desired, &observed);
         assert_eq!(blocked, Vec::<String>::new());
-        let mut lines = drift(&desired, &observed);
+        let mut lines = desired.drift(&observed);
         lines.extend(steps.iter().map(ToString::to_string));
-        lines.push(status(&desired, &observed));
+        lines.push(desired.status(&observed));
         lines.join("\n")
     }
 
@@ -125,7 +69,7 @@ mod tests {
     fn the_certificate_of_an_unobserved_host_is_not_reported_as_missing() {
         let observed = Observed::of(std::collections::BTreeMap::new());
         assert_eq!(
-            status(&desired(), &observed),
+            desired().status(&observed),
             "the certificate could not be checked on node 1 (10.0.2.11)"
         );
     }
@@ -165,7 +109,7 @@ mod tests {
         let (steps, _) = plan(&desired, &observed);
         assert_eq!(steps.len(), 1, "{steps:?}");
         assert!(matches!(steps[0], Step::Issue { .. }));
-        assert_ne!(status(&desired, &observed), "ready");
+        assert_ne!(desired.status(&observed), "ready");
     }
 
     #[test]

@@ -5,21 +5,23 @@ use std::collections::BTreeMap;
 use model::Problems;
 
 use super::{
-    checks::{View, check},
+    checks::{CHECKS, View},
     desired::Desired,
-    plan::{announce_creation, drift, plan, reloaded, renewing, status},
+    findings::{findings, is_valid},
+    plan::{plan, reloaded, renewing},
 };
 use crate::{
     config::node::Node,
     host::rendered_file::sha256,
     lifecycle::{
-        check::Stage,
-        finding::with_new_hosts,
+        check::{self, Stage},
+        finding::{self, with_new_hosts},
         on_hosts::{OnHosts, Outlook},
         volatile_facts,
     },
     name::{Name, NodeKey},
     observation::observed::Observed,
+    pki::renewal::unrenewable,
 };
 
 impl OnHosts for Desired {
@@ -65,11 +67,19 @@ impl OnHosts for Desired {
     }
 
     fn announce_creation(&self) -> Vec<String> {
-        announce_creation(self)
+        let nodes = self.nodes.keys().map(|key| {
+            let (label, cluster) = (self.label(key), &self.cluster.name);
+            let with = if self.has_timers { "with" } else { "without" };
+            format!(
+                "issue a client certificate for cluster {cluster} on {label}, {with} a renewal \
+                 timer"
+            )
+        });
+        nodes.collect()
     }
 
     fn check(stage: Stage, view: &View) -> Problems {
-        check(stage, view)
+        check::run(&CHECKS, stage, view)
     }
 
     fn outlook(view: &View) -> Outlook {
@@ -81,21 +91,42 @@ impl OnHosts for Desired {
         outlook
     }
 
-    fn is_gone(observed: &Observed) -> bool {
-        observed.is_gone()
-    }
-
     fn drift(&self, observed: &Observed) -> Vec<String> {
-        drift(self, observed)
+        let mut sentences = finding::drift(self, observed, |key, host| findings(self, key, host));
+        let path = &self.certificate_file;
+        sentences.extend(self.nodes.keys().filter_map(|key| {
+            let host = observed.host(key)?;
+            let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
+            Some(format!("{}: {why}", self.label(key)))
+        }));
+        sentences.sort();
+        sentences
     }
 
     fn status(&self, observed: &Observed) -> String {
-        status(self, observed)
+        let (mut refused, mut unobserved) = (Vec::new(), Vec::new());
+        for key in self.nodes.keys() {
+            match observed.host(key) {
+                Some(host) if is_valid(self, host) => {}
+                Some(_) => refused.push(self.label(key)),
+                None => unobserved.push(self.label(key)),
+            }
+        }
+        let mut parts = Vec::new();
+        if !refused.is_empty() {
+            let hosts = refused.join(", ");
+            parts.push(format!("no valid certificate was found on {hosts}"));
+        }
+        if !unobserved.is_empty() {
+            let hosts = unobserved.join(", ");
+            parts.push(format!("the certificate could not be checked on {hosts}"));
+        }
+        if parts.is_empty() { "ready".to_owned() } else { parts.join("; ") }
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
         volatile_facts::is_same(&now.hosts, &before.hosts)
             && plan(self, now) == plan(self, before)
-            && drift(self, now) == drift(self, before)
+            && self.drift(now) == self.drift(before)
     }
 }

@@ -130,10 +130,6 @@ impl OnHosts for Desired {
         not_applied(self, &ClusterState::new(desired, observed))
     }
 
-    fn is_gone(observed: &Observed) -> bool {
-        observed.is_gone()
-    }
-
     fn drift(&self, observed: &Observed) -> Vec<String> {
         drift(&ClusterState::new(self, observed))
     }

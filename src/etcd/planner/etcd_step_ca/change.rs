@@ -2,16 +2,12 @@
 
 use model::Problems;
 
-use super::{config::Config, copies, desired::Desired, observed::Observed};
+use super::{checks::View, config::Config, copies};
 use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
-pub(super) fn refuse(
-    prior: &Desired,
-    desired: &Desired,
-    known: &Observed,
-    problems: &mut Problems,
-) {
+pub(super) fn refuse(view: &View, problems: &mut Problems) {
+    let View { before: Some(prior), desired, known, .. } = view else { return };
     for (attribute, current, configured) in [
         (Common::NAME, prior.name.to_string(), desired.name.to_string()),
         (
@@ -57,7 +53,7 @@ mod tests {
     use crate::{
         config::node::NodeConfig,
         etcd_step_ca::{
-            Config,
+            Config, Observed,
             fixture::{config, read},
         },
     };
@@ -67,7 +63,8 @@ mod tests {
         let mut other = config();
         change(&mut other);
         let mut problems = Problems::default();
-        refuse(&read(&config()), &read(&other), &Observed::default(), &mut problems);
+        let view = View::of(read(&other), Observed::default());
+        refuse(&View { before: Some(read(&config())), ..view }, &mut problems);
         let line = |problem: Problem| {
             assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
             format!("{}: {}", problem.path.dotted(), problem.summary)

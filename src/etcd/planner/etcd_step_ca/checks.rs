@@ -3,14 +3,13 @@
 use model::{Problems, Severity};
 
 use super::{
-    admission::admit, change::refuse, desired::Desired, machine::check_machines,
-    observed::Observed, origin_checks, render::file as unit_file, root::other_root, takeover,
-    warnings::warnings,
+    admission::admit, change, desired::Desired, machine::check_machines, origin_checks,
+    render::file as unit_file, root::other_root, takeover, warnings::warnings,
 };
 use crate::{
     config::common::Common,
     lifecycle::{
-        check::{self, CREATIONS, Check, JOINS, Stage, row},
+        check::{CREATIONS, Check, JOINS, Stage, row},
         creation, on_hosts,
     },
 };
@@ -18,13 +17,8 @@ use crate::{
 /// The input of every decision about a CA.
 pub type View = on_hosts::View<Desired>;
 
-/// The errors and warnings for a CA at this stage.
-pub(super) fn check(stage: Stage, view: &View) -> Problems {
-    check::run(&CHECKS, stage, view)
-}
-
-const CHECKS: [Check<View>; 18] = [
-    row(&[Stage::PlanChange], allowed_changes),
+pub(super) const CHECKS: [Check<View>; 18] = [
+    row(&[Stage::PlanChange], change::refuse),
     row(CREATIONS, new_hosts),
     row(&[Stage::PlanCreation, Stage::PlanChange], origin_checks::check_names),
     row(CREATIONS, origin_checks::check_creation),
@@ -44,22 +38,12 @@ const CHECKS: [Check<View>; 18] = [
     row(&[Stage::Change], refuse_other_root),
     // A plan observes a host only if its connection settings have changed.
     row(&[Stage::PlanChange], changed_machines),
-    row(&[Stage::Change], machines),
-    row(&[Stage::Read], health),
+    row(&[Stage::Change], check_machines),
+    row(&[Stage::Read], warnings),
 ];
-
-fn allowed_changes(view: &View, problems: &mut Problems) {
-    if let Some(before) = &view.before {
-        refuse(before, &view.desired, &view.known, problems);
-    }
-}
 
 fn new_hosts(view: &View, problems: &mut Problems) {
     admit(&view.desired, &view.observed, view.own_id(), problems);
-}
-
-fn unfinished_creation(view: &View, problems: &mut Problems) {
-    check_unfinished_creation(&view.desired, &view.observed, problems);
 }
 
 fn joining_hosts(view: &View, problems: &mut Problems) {
@@ -80,23 +64,15 @@ fn refuse_other_root(view: &View, problems: &mut Problems) {
 
 fn changed_machines(view: &View, problems: &mut Problems) {
     if view.connection_changed {
-        check_machines(&view.desired, &view.observed, &view.known, problems);
+        check_machines(view, problems);
     }
-}
-
-fn machines(view: &View, problems: &mut Problems) {
-    check_machines(&view.desired, &view.observed, &view.known, problems);
-}
-
-fn health(view: &View, problems: &mut Problems) {
-    warnings(&view.desired, &view.observed, problems);
 }
 
 /// Handles the remains of an unfinished creation with different settings. They can be removed
 /// unless the CA has already issued certificates.
-fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let name = &desired.name;
-    for (key, fact) in &observed.hosts {
+fn unfinished_creation(view: &View, problems: &mut Problems) {
+    let (desired, name) = (&view.desired, &view.desired.name);
+    for (key, fact) in &view.observed.hosts {
         let Some(host) = fact.known() else { continue };
         let other = host.journal.as_ref();
         let Some(journal) = other.filter(|journal| journal.fingerprint != desired.fingerprint())
@@ -156,7 +132,11 @@ fn forgotten(view: &View, problems: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
+    use crate::{
+        etcd_step_ca::fixture::{config, host, observation_of, read},
+        lifecycle::on_hosts::OnHosts as _,
+        observation::observed::Observed,
+    };
 
     fn summaries(
         stage: Stage,
@@ -169,7 +149,7 @@ mod tests {
         view.desired.root_fingerprint = root;
         change(&mut view, &mut host);
         view.observed = observation_of(host);
-        let problems = check(stage, &view).0.into_iter();
+        let problems = Desired::check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
     }
 

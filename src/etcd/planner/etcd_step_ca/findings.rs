@@ -13,7 +13,7 @@ use crate::{
         drop_in,
         permissions::{PUBLIC, directory_drift},
     },
-    lifecycle::finding::Cause,
+    lifecycle::finding::{self, Cause},
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
@@ -24,31 +24,19 @@ use crate::{
     },
 };
 
-/// One difference on a host.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Finding {
-    /// A step repairs it.
-    Repairable(Cause, Step),
-    /// Keys are missing that only an operator can restore. Holds the drift sentence, without the
-    /// node prefix.
-    Lost(String),
-}
-
-impl Finding {
-    pub(super) fn into_drift(self) -> Option<String> {
-        match self {
-            Self::Repairable(cause, _) => cause.into_drift(),
-            Self::Lost(sentence) => Some(sentence),
-        }
-    }
-}
+/// One difference on a host. It has no step if keys are missing that only an operator can restore.
+type Finding = finding::Finding<Option<Step>>;
 
 fn drift(sentence: String, step: Step) -> Finding {
-    Finding::Repairable(Cause::Drift(sentence), step)
+    Finding { cause: Cause::Drift(sentence), step: Some(step) }
 }
 
 fn pending(step: Step) -> Finding {
-    Finding::Repairable(Cause::Pending, step)
+    Finding { cause: Cause::Pending, step: Some(step) }
+}
+
+fn missing(what: &str) -> Finding {
+    Finding { cause: Cause::Drift(format!("{what} is missing")), step: None }
 }
 
 /// The state of the CA's files.
@@ -173,7 +161,7 @@ fn missing_keys(desired: &Desired, host: &HostFacts, files: Files) -> Vec<Findin
     }
     // Holders of certificates from the old root would not trust a new one.
     let directory = names::directory(desired.instance.as_ref());
-    vec![Finding::Lost(format!("the CA in {directory} is missing"))]
+    vec![missing(&format!("the CA in {directory}"))]
 }
 
 /// The drift in the CA's configuration, if any.
@@ -298,7 +286,7 @@ fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
         return Vec::new();
     }
     let lost = host.ca.iter().flat_map(|ca| &ca.lost);
-    lost.map(|path| Finding::Lost(format!("{path} is missing"))).collect()
+    lost.map(|path| missing(path)).collect()
 }
 
 /// Whether the journal of this creation is still open.
@@ -358,7 +346,7 @@ fn binaries(
 
 fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
     for cause in sudo::differences(desired, host) {
-        found.push(Finding::Repairable(cause, Step::WriteSudoRules { node: key.clone() }));
+        found.push(Finding { cause, step: Some(Step::WriteSudoRules { node: key.clone() }) });
     }
 }
 

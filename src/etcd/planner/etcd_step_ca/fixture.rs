@@ -9,6 +9,7 @@ use crate::{
     config::common::Common,
     fixture::{self, node, running, written},
     host::rendered_file::sha256,
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
     release::{checksums::Archives, version},
@@ -133,10 +134,8 @@ pub(super) fn lose_keys(host: &mut HostFacts) {
 
 /// The drift, steps and blockers, one per line.
 pub(super) fn describe_plan(desired: &Desired, observed: &Observed) -> String {
-    let mut lines: Vec<String> = super::drift::drift(desired, observed)
-        .into_iter()
-        .map(|sentence| format!("drift: {sentence}"))
-        .collect();
+    let mut lines: Vec<String> =
+        desired.drift(observed).into_iter().map(|sentence| format!("drift: {sentence}")).collect();
     let (steps, blocked) = super::plan(desired, observed);
     lines.extend(steps.iter().map(ToString::to_string));
     lines.extend(blocked.into_iter().map(|why| format!("blocked: {why}")));

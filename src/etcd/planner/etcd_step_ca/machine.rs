@@ -3,7 +3,7 @@
 
 use model::Problems;
 
-use super::{copies, desired::Desired, observed::Observed};
+use super::{checks::View, copies, desired::Desired, observed::Observed};
 use crate::config::{common::Common, node::NodeConfig};
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the
@@ -36,12 +36,8 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
 }
 
 /// Reports each node whose host is now a different machine.
-pub(super) fn check_machines(
-    desired: &Desired,
-    observed: &Observed,
-    before: &Observed,
-    problems: &mut Problems,
-) {
+pub(super) fn check_machines(view: &View, problems: &mut Problems) {
+    let View { desired, observed, known: before, .. } = view;
     for (key, node) in &desired.nodes {
         // The keys are available: they were copied, or they come from a backup.
         if copies::source(desired, observed).is_some() || desired.restore.is_some() {
@@ -80,7 +76,8 @@ mod tests {
         other.machine_id = "machine-9".to_owned();
         for (now, errors) in [(before.clone(), 0), (lost(), 0), (observation_of(other), 1)] {
             let mut problems = Problems::default();
-            check_machines(&desired, &now, &before, &mut problems);
+            let view = View { known: before.clone(), ..View::of(desired.clone(), now.clone()) };
+            check_machines(&view, &mut problems);
             assert_eq!(problems.0.len(), errors, "{now:?}");
         }
     }

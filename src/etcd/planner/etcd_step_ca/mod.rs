@@ -7,7 +7,6 @@ mod checks;
 mod config;
 mod copies;
 mod desired;
-mod drift;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -21,8 +20,6 @@ mod render;
 mod resource;
 mod root;
 mod run;
-mod status;
-mod steady;
 mod step;
 pub mod sudo;
 mod takeover;
@@ -41,6 +38,3 @@ pub use render::{file as unit_file, starting as unit_file_starting};
 pub use run::{manifest, stops, unreachable_standbys};
 pub use step::Step;
 pub use takeover::is_port_held;
-
-#[cfg(test)]
-use {drift::drift, plan::announce_creation};

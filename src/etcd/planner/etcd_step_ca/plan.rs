@@ -3,14 +3,9 @@
 use model::Problem;
 
 use super::{
-    desired::Desired,
-    findings::{Finding, findings},
-    names,
-    observed::Observed,
-    root::other_root,
-    step::Step,
+    desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
 };
-use crate::{name::NodeKey, observation::facts::Fact, release::version};
+use crate::{lifecycle::finding::Cause, name::NodeKey, observation::facts::Fact};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -23,10 +18,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
         match observed.hosts.get(key) {
             Some(Fact::Known(_)) => {
                 for finding in findings(desired, observed, key) {
-                    match finding {
-                        Finding::Repairable(_, step) if !steps.contains(&step) => steps.push(step),
-                        Finding::Repairable(..) => {}
-                        Finding::Lost(sentence) => blocked.push(format!(
+                    match (finding.step, finding.cause) {
+                        (Some(step), _) if !steps.contains(&step) => steps.push(step),
+                        (None, Cause::Drift(sentence)) => blocked.push(format!(
                             "{label}: {sentence}. Add a restore block, or restore {} and \
                              /etc/etcd-node from a backup, then apply. The provider does not \
                              recreate the CA, because no member would trust its new root. Without \
@@ -36,6 +30,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                              \"Disaster recovery\"",
                             names::directory(desired.instance.as_ref())
                         )),
+                        _ => {}
                     }
                 }
             }
@@ -60,30 +55,6 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
     let is_ready = !steps.iter().any(is_pending);
     let may = |step: &&Step| is_ready || !matches!(step, Step::StandBy { .. });
     steps.iter().filter(may).cloned().collect()
-}
-
-/// The announced steps of a creation, before any host has been observed.
-pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
-    let active = desired.label(&desired.active);
-    let keys = match (&desired.origin.import, &desired.origin.parent_root) {
-        _ if desired.restore.is_some() => "restore from a backup the keys and",
-        _ if desired.previous_unit.is_some() => {
-            "copy the existing keys and provisioners, and generate"
-        }
-        (Some(_), _) => "import the CA's certificate and key, and generate",
-        (None, Some(_)) => "generate the signing key, its certificate signing request and",
-        (None, None) => "generate the root, the intermediate and",
-    };
-    let mut steps = vec![
-        format!("install step-ca {} and step {} on {active}", version::STEP_CA, version::STEP),
-        format!("{keys} provisioner {} on {active}", desired.provisioner),
-    ];
-    let previous = desired.previous_unit.iter();
-    steps.extend(previous.map(|unit| format!("stop and disable {unit} on each node that has it")));
-    steps.push(format!("start step-ca on port {}", desired.port));
-    let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
-    steps.extend(standbys.map(|key| announce_standby(desired, key)));
-    steps
 }
 
 /// The announced step for a standby whose host has not been observed.

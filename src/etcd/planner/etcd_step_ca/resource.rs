@@ -2,27 +2,35 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Problem, Problems};
 
 use super::{
-    checks::{View, check},
+    checks::{CHECKS, View},
     config::Config,
+    copies,
     desired::Desired,
-    drift::drift,
-    machine,
+    findings::findings,
+    machine, names,
     origin_checks::Answers,
-    plan::{announce_creation, announce_standby, plan},
-    status::status,
-    steady::is_same,
+    plan::{announce_standby, plan},
+    root::other_root,
 };
 use crate::{
     config::node::Node,
+    host::drop_in,
     lifecycle::{
-        check::Stage,
+        check::{self, Stage},
+        finding,
         on_hosts::{OnHosts, Outlook},
+        volatile_facts,
     },
     name::{Name, NodeKey},
-    observation::observed::Observed,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    pki::issuer::root_path,
+    release::version,
 };
 
 impl OnHosts for Desired {
@@ -30,6 +38,8 @@ impl OnHosts for Desired {
     const WHAT: &'static str = "CA";
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
+    // No member would trust the root of a recreated CA.
+    const MAY_DISAPPEAR: bool = false;
     type Answers = Answers;
 
     fn name(&self) -> &Name {
@@ -88,11 +98,32 @@ impl OnHosts for Desired {
     }
 
     fn announce_creation(&self) -> Vec<String> {
-        announce_creation(self)
+        let active = self.label(&self.active);
+        let keys = match (&self.origin.import, &self.origin.parent_root) {
+            _ if self.restore.is_some() => "restore from a backup the keys and",
+            _ if self.previous_unit.is_some() => {
+                "copy the existing keys and provisioners, and generate"
+            }
+            (Some(_), _) => "import the CA's certificate and key, and generate",
+            (None, Some(_)) => "generate the signing key, its certificate signing request and",
+            (None, None) => "generate the root, the intermediate and",
+        };
+        let mut steps = vec![
+            format!("install step-ca {} and step {} on {active}", version::STEP_CA, version::STEP),
+            format!("{keys} provisioner {} on {active}", self.provisioner),
+        ];
+        let previous = self.previous_unit.iter();
+        steps.extend(
+            previous.map(|unit| format!("stop and disable {unit} on each node that has it")),
+        );
+        steps.push(format!("start step-ca on port {}", self.port));
+        let standbys = self.nodes.keys().filter(|key| **key != self.active);
+        steps.extend(standbys.map(|key| announce_standby(self, key)));
+        steps
     }
 
     fn check(stage: Stage, view: &View) -> Problems {
-        check(stage, view)
+        check::run(&CHECKS, stage, view)
     }
 
     fn outlook(view: &View) -> Outlook {
@@ -125,14 +156,140 @@ impl OnHosts for Desired {
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {
-        drift(self, observed)
+        // With a different root, the rest of the CA is not ours either.
+        if let Some(Problem { summary, .. }) = other_root(self, observed) {
+            return vec![summary];
+        }
+        finding::drift(self, observed, |key, _| findings(self, observed, key))
     }
 
     fn status(&self, observed: &Observed) -> String {
-        status(self, observed)
+        if let Some(Problem { summary, .. }) = other_root(self, observed) {
+            return summary;
+        }
+        let label = self.label(&self.active);
+        match observed.hosts.get(&self.active) {
+            None => format!("{label} was not observed"),
+            // The reason changes from run to run, and the refresh reports it in a warning.
+            Some(Fact::Unknown(_)) => {
+                format!("{label} is unreachable{}", successor(self, observed))
+            }
+            Some(Fact::Known(host)) => match &host.ca {
+                Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(
+                    "step-ca on {label} will not start again: {} is missing",
+                    ca.lost.join(", ")
+                ),
+                Some(ca) if ca.healthy && !ca.trial_error.is_empty() => {
+                    format!("step-ca on {label} will not start again: {}", ca.trial_error)
+                }
+                Some(ca) if ca.healthy => "ready".to_owned(),
+                Some(ca) if ca.present => {
+                    let unit = host.units.get(&names::unit(self.instance.as_ref()));
+                    format!("step-ca on {label} is not responding{}", drop_in::because(unit))
+                }
+                _ => format!("there is no CA on {label}"),
+            },
+        }
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
-        is_same(self, now, before)
+        volatile_facts::is_same(&without_consumers(self, now), &without_consumers(self, before))
+            && plan(self, now) == plan(self, before)
+            && self.drift(now) == self.drift(before)
+    }
+}
+
+/// A hint that names the standby that can replace the active node.
+fn successor(desired: &Desired, observed: &Observed) -> String {
+    let source = copies::source(desired, observed);
+    source.map_or_else(String::new, |key| {
+        let label = desired.label(key);
+        format!("; {label} has its keys: set active_node = \"{key}\" and apply")
+    })
+}
+
+/// The facts without the files and entries that the CA's clusters add to its host.
+fn without_consumers(desired: &Desired, observed: &Observed) -> BTreeMap<NodeKey, Fact<HostFacts>> {
+    let root = root_path(&desired.name);
+    let mut hosts = observed.hosts.clone();
+    for fact in hosts.values_mut() {
+        if let Fact::Known(host) = fact {
+            host.files.remove(&root);
+            host.certificates.remove(&root);
+            host.timer_helper = None;
+            if let Some(ca) = &mut host.ca {
+                ca.consumers.clear();
+            }
+        }
+    }
+    hosts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_step_ca::fixture::{bare, config, host, lost, observation_of, read, stop};
+
+    #[test]
+    fn reports_no_drift_after_an_apply_or_for_an_unreachable_host() {
+        let desired = read(&config());
+        assert_eq!(desired.drift(&observation_of(host(&desired))), Vec::<String>::new());
+        assert_eq!(desired.drift(&lost()), Vec::<String>::new());
+    }
+
+    #[test]
+    fn drift_is_sorted_and_does_not_depend_on_the_time() {
+        let desired = read(&config());
+        let mut host = host(&desired);
+        stop(&mut host);
+        host.files.clear();
+        let mut later = host.clone();
+        later.now_ms += 3_600_000;
+        let drift = |host| desired.drift(&observation_of(host));
+        assert!(drift(host.clone()).is_sorted());
+        assert!(drift(host.clone()).len() > 3);
+        assert_eq!(drift(host), drift(later));
+    }
+
+    #[test]
+    fn ignores_changes_by_clusters_but_not_faults() {
+        let desired = read(&config());
+        let before = observation_of(host(&desired));
+        let with = |change: &dyn Fn(&mut HostFacts)| {
+            let mut other = host(&desired);
+            change(&mut other);
+            desired.is_same(&observation_of(other), &before)
+        };
+        assert!(with(&|host| {
+            host.timer_helper = Some(true);
+            let ca = host.ca.as_mut().expect("a CA");
+            ca.consumers.push("k8s".to_owned());
+            let root = host.files.values().next().expect("a file").clone();
+            host.files.insert(root_path(&desired.name), root);
+        }));
+        assert!(!with(&stop));
+        assert!(!desired.is_same(&lost(), &before));
+    }
+
+    #[test]
+    fn is_ready_when_the_active_node_answers() {
+        let desired = read(&config());
+        let mut host = host(&desired);
+        assert_eq!(desired.status(&observation_of(host.clone())), "ready");
+        let mut torn = host.clone();
+        torn.ca.as_mut().expect("a CA").lost = vec!["/etc/step-ca/x".to_owned()];
+        stop(&mut host);
+        for (observed, expected) in [
+            (observation_of(host), "step-ca on node 1 (10.0.1.10) is not responding"),
+            (
+                observation_of(torn),
+                "step-ca on node 1 (10.0.1.10) will not start again: /etc/step-ca/x is missing",
+            ),
+            (observation_of(bare()), "there is no CA on node 1 (10.0.1.10)"),
+            (lost(), "node 1 (10.0.1.10) is unreachable"),
+            (Observed::default(), "node 1 (10.0.1.10) was not observed"),
+        ] {
+            assert_eq!(desired.status(&observed), expected);
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use model::{Problem, Problems};
 
-use super::{desired::Desired, names, observed::Observed, render};
+use super::{checks::View, desired::Desired, names, render};
 use crate::host::drop_in;
 
 /// One year, which is enough time to move every cluster to another CA.
@@ -30,7 +30,8 @@ fn expiry_warning(desired: &Desired, host: &str, what: &str, left_ms: i64) -> Pr
 }
 
 /// Collects the warnings for all observed hosts.
-pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(super) fn warnings(view: &View, problems: &mut Problems) {
+    let View { desired, observed, .. } = view;
     let name = names::unit(desired.instance.as_ref());
     for (key, node) in &desired.nodes {
         let Some(host) = observed.host(key) else {
@@ -68,7 +69,10 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
+    use crate::{
+        etcd_step_ca::fixture::{config, host, observation_of, read},
+        lifecycle::on_hosts::OnHosts as _,
+    };
 
     #[test]
     fn warns_a_year_before_the_ca_expires() {
@@ -81,7 +85,7 @@ mod tests {
             ca.root_not_after_ms = host.now_ms + 4000 * DAY_MS;
             ca.intermediate_not_after_ms = host.now_ms + days * DAY_MS;
             let mut problems = Problems::default();
-            warnings(&desired, &observation_of(host), &mut problems);
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
             let summaries = problems.0.into_iter().map(|problem| problem.summary);
             summaries.collect::<Vec<_>>()
         };
@@ -95,7 +99,7 @@ mod tests {
         let desired = read(&config());
         let warn = |host| {
             let mut problems = Problems::default();
-            warnings(&desired, &observation_of(host), &mut problems);
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
             problems.0.len()
         };
         let mut host = host(&desired);
@@ -105,9 +109,6 @@ mod tests {
         unit.exec_start = vec!["/bin/sleep 1000".to_owned()];
         unit.executable_sha256 = "other".to_owned();
         assert_eq!(warn(host.clone()), 1);
-        assert_eq!(
-            crate::etcd_step_ca::drift(&desired, &observation_of(host)),
-            Vec::<String>::new()
-        );
+        assert_eq!(desired.drift(&observation_of(host)), Vec::<String>::new());
     }
 }

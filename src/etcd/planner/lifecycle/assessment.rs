@@ -48,18 +48,6 @@ pub struct Assessment {
 }
 
 impl<D: OnHosts> Update<D> {
-    /// An update without drift or new machines.
-    pub fn of(view: View<D>) -> Self {
-        Self {
-            view,
-            pending: Vec::new(),
-            has_drift: false,
-            changes_state: false,
-            forgets_unreachable: false,
-            problems: Problems::new(),
-        }
-    }
-
     /// Checks the update. Its steps, their checks and the consent come from one forecast.
     pub fn assess(self) -> Assessment {
         let (view, mut problems) = (&self.view, self.problems);

@@ -33,6 +33,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const LEAVES_LAST: bool = false;
     /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
     const LEAVES_DEAD_HOSTS: bool = true;
+    /// Whether a refresh removes it from the state once it has disappeared from all hosts.
+    const MAY_DISAPPEAR: bool = true;
     /// Additional observations that only this resource needs.
     type Answers: Clone + Debug + Default + Send + Sync + 'static;
 
@@ -125,11 +127,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// The parts of a change that cannot be applied because hosts could not be observed.
     fn not_applied(&self, _desired: &Self, _observed: &Observed) -> Vec<String> {
         Vec::new()
-    }
-
-    /// Whether it has disappeared from all hosts.
-    fn is_gone(_observed: &Observed) -> bool {
-        false
     }
 
     /// The sorted differences on the observed hosts, one sentence each.

@@ -53,7 +53,7 @@ pub(super) async fn read<K: Kind>(
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }
-    if K::Desired::is_gone(&view.observed) {
+    if K::Desired::MAY_DISAPPEAR && view.observed.is_gone() {
         // An interrupted removal may not have notified related resources, and no object is left to
         // destroy.
         diagnostics.extend(K::after_removal(&target).await);

@@ -2,11 +2,12 @@ use expect_test::expect;
 
 use super::super::{
     fixture::{bare, manifest, pair, pair_hosts, stop, two},
-    plan, status, wave,
+    plan, wave,
 };
 use super::*;
 use crate::{
     etcd_step_ca::fixture::{describe_plan, key, read},
+    lifecycle::on_hosts::OnHosts as _,
     observation::facts::Fact,
 };
 
@@ -133,7 +134,7 @@ fn fails_over_without_a_lost_node_and_demotes_it_on_return() {
     let mut observed = pair(bare(), second_host);
     observed.hosts.insert(key(), lost);
     assert_eq!(
-        status::status(&read(&config), &observed),
+        read(&config).status(&observed),
         "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \
          \"2\" and apply"
     );
@@ -259,7 +260,7 @@ fn a_running_ca_with_damaged_keys_is_not_ready() {
     let [mut first, second] = pair_hosts();
     first.ca.as_mut().expect("a CA").trial_error = "wrong password".to_owned();
     assert_eq!(
-        status::status(&read(&two()), &pair(first, second)),
+        read(&two()).status(&pair(first, second)),
         "step-ca on node 1 (10.0.1.10) will not start again: wrong password"
     );
 }

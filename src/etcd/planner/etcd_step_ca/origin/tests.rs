@@ -2,10 +2,9 @@ use super::*;
 use crate::{
     etcd_step_ca::{
         Config, Desired, View,
-        checks::check,
         fixture::{bare, config, describe_plan, host, observation_of, problems_with, read_with},
     },
-    lifecycle::check::Stage,
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     observation::facts::{CertificateFact, HostFacts},
 };
 
@@ -67,7 +66,7 @@ fn invalid(change: impl Fn(&mut Certificates)) -> Vec<String> {
 }
 
 fn summaries(stage: Stage, view: &View) -> Vec<String> {
-    let found = check(stage, view).0.into_iter();
+    let found = Desired::check(stage, view).0.into_iter();
     found.map(|problem| problem.summary).collect()
 }
 

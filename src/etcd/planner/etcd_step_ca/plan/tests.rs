@@ -2,13 +2,14 @@ use expect_test::{Expect, expect};
 
 use crate::{
     etcd_step_ca::{
-        Config, Desired, LINK, Observed, SPARE_LINK, announce_creation,
+        Config, Desired, LINK, Observed, SPARE_LINK,
         fixture::{
             bare, config, describe_plan, host, lose_keys, lost, manifest, observation_of, read,
             stop,
         },
         link, unit_file_starting,
     },
+    lifecycle::on_hosts::OnHosts as _,
     observation::facts::{FileFact, HostFacts, JournalFact},
     release::checksums::Archives,
 };
@@ -105,7 +106,7 @@ fn creates_a_ca_and_resumes_from_any_point() {
         install step-ca 0.30.2 and step 0.30.2 on node 1 (10.0.1.10)
         generate the root, the intermediate and provisioner etcd-provisioner on node 1 (10.0.1.10)
         start step-ca on port 9000"#]]
-    .assert_eq(&announce_creation(&desired).join("\n"));
+    .assert_eq(&desired.announce_creation().join("\n"));
 }
 
 #[test]
