@@ -51,14 +51,13 @@ impl Kind for EtcdClientCertificate {
         planned.complete(&change.config);
     }
 
-    fn check(values: &Config, _archives: &Archives) -> Problems {
-        let config = values;
+    fn check(config: &Config, _archives: &Archives) -> Problems {
         let mut diagnostics = config.check_cluster();
         diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
         diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Config, _read: &Read<Desired>) -> Problems {
+    fn reserve(context: &Context, planned: &Config) -> Problems {
         config::reserve_paths(context, planned)
     }
 

@@ -23,7 +23,7 @@ use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use model::{Attr, AttributeName, Problems};
 use planner::{
-    etcd_cluster::{Answers, Config, Desired, View, names},
+    etcd_cluster::{Answers, Config, Desired, View, backup_to_restore, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -66,8 +66,7 @@ impl Kind for EtcdCluster {
         planned.complete(&change.prior, &change.config, archives);
     }
 
-    fn check(values: &Config, archives: &Archives) -> Problems {
-        let config = values;
+    fn check(config: &Config, archives: &Archives) -> Problems {
         let mut problems = config.check_pins(archives);
         problems.extend(final_snapshot::check(&config.final_snapshot));
         problems.extend(restore::point_in_time::check(&config.restore.or_default()));
@@ -83,7 +82,7 @@ impl Kind for EtcdCluster {
         problems
     }
 
-    fn reserve(context: &Context, planned: &Config, _read: &Read<Desired>) -> Problems {
+    fn reserve(context: &Context, planned: &Config) -> Problems {
         unused::note(context, planned);
         restored::note(context, planned);
         Problems::new()
@@ -115,8 +114,14 @@ impl Kind for EtcdCluster {
         }
     }
 
+    /// Also sets the derived attributes, which are missing after an import.
     fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
-        state::set_observed(state, desired, observed);
+        state::set_derived(state, desired);
+        state.certificate_scope = desired.certificate_scope.clone().into();
+        if state.restored_from.is_unknown() {
+            let restore = desired.restore.as_ref();
+            state.restored_from = restore.map(|_| backup_to_restore(desired, observed)).into();
+        }
     }
 
     fn mark_derived_unknown(planned: &mut Config) {

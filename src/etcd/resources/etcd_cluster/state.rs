@@ -6,11 +6,9 @@ use planner::{
         cluster_handle::{CertificateFiles, ClusterHandle, MemberHandle},
         node::Node,
     },
-    etcd_cluster::{Config, Desired, Observed, Role, admitted, backup_to_restore, names},
-    lifecycle::on_hosts::OnHosts as _,
+    etcd_cluster::{Config, Desired, Role, admitted, names},
     name::NodeKey,
 };
-use runtime::computed;
 
 fn certificate(desired: &Desired, key: &NodeKey) -> CertificateFiles {
     let stem = desired.certificate_stem(key, Role::Client.as_str());
@@ -76,16 +74,4 @@ fn handle(state: &Config, desired: &Desired) -> ClusterHandle {
         issuer: state.issuer.clone(),
         ssh: Attr::Null,
     }
-}
-
-/// Sets the observed attributes, and also the derived ones, which are missing after an import.
-pub(super) fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
-    set_derived(state, desired);
-    state.certificate_scope = desired.certificate_scope.clone().into();
-    if state.restored_from.is_unknown() {
-        let restore = desired.restore.as_ref();
-        state.restored_from = restore.map(|_| backup_to_restore(desired, observed)).into();
-    }
-    let (drift, status) = (desired.drift(observed), desired.status(observed));
-    computed::report(&mut state.common.reports, &drift, &status);
 }

@@ -6,7 +6,6 @@ mod consumers;
 mod observe;
 mod origin;
 mod restore;
-mod state;
 mod work;
 
 use std::sync::Arc;
@@ -26,6 +25,7 @@ use tf_plugin::provider::Change;
 
 use crate::{
     clock,
+    config::issuer_handle,
     context::Context,
     on_hosts::{Hosted, Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
     pki::authorities,
@@ -60,12 +60,34 @@ impl Kind for EtcdStepCa {
         problems
     }
 
+    /// The fingerprint is unknown until the root exists.
     fn set_derived(state: &mut Config, desired: &Desired) {
-        state::set_derived(state, desired);
+        let handle = desired.issuer();
+        state.urls = handle.urls.iter().cloned().collect();
+        let issuer = issuer_handle::value(&handle, &desired.provisioner, &state.common.nodes);
+        state.issuer = issuer.into();
     }
 
+    /// A different root is never adopted.
     fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
-        state::set_observed(state, desired, observed);
+        // The active node may not have received the keys from another node yet.
+        let keys = std::iter::once(&desired.active).chain(desired.nodes.keys());
+        let hosts = keys.filter_map(|key| observed.host(key)?.ca.as_ref());
+        let found = hosts.into_iter().find(|ca| {
+            let known = desired.root_fingerprint.as_ref();
+            ca.present && known.is_none_or(|known| *known == ca.root_fingerprint)
+        });
+        if let Some(ca) = found {
+            state.root_certificate = ca.root_pem.clone().into();
+            state.root_fingerprint = ca.root_fingerprint.clone().into();
+            if state.intermediate_csr.known().is_none() {
+                let request = Some(ca.request_pem.as_str()).filter(|pem| !pem.is_empty());
+                state.intermediate_csr = request.into();
+            }
+            let desired =
+                Desired { root_fingerprint: Some(ca.root_fingerprint.clone()), ..desired.clone() };
+            Self::set_derived(state, &desired);
+        }
     }
 
     fn mark_derived_unknown(planned: &mut Config) {

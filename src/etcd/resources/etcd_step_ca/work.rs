@@ -1,10 +1,6 @@
 //! Performs a CA's steps through the helper on each host.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -14,8 +10,9 @@ use host::proto::{
 };
 use planner::{
     etcd_step_ca as planner_ca,
-    etcd_step_ca::{Config, Desired, Observed, Step},
+    etcd_step_ca::{Desired, Observed, Step},
     host::item::Item,
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::facts::Fact,
     release::version,
@@ -31,13 +28,12 @@ use super::{observe, origin, restore};
 use crate::{
     download::Project,
     etcd_step_ca::EtcdStepCa,
-    on_hosts::{self, Job, RunResult},
+    on_hosts::{self, Job, OBSERVE_TIMEOUT, RunResult},
     remote::{
         binaries,
         facts::{self, Facts},
         hosts::Hosts,
         requests::{self, control, ensure, ensured},
-        session::{self, Locked},
     },
 };
 
@@ -50,16 +46,10 @@ const SLOW_START_TIMEOUT: Duration = Duration::from_mins(3);
 /// The root and the intermediate are valid for ten years.
 const LIFETIME_HOURS: u32 = 87_600;
 
-const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
-
 struct CaWork<'a> {
+    job: &'a Job<'a, EtcdStepCa>,
     hosts: &'a Hosts,
-    locked: &'a Locked<'a>,
     desired: &'a Desired,
-    /// The only source of write-only values.
-    config: &'a Config,
-    /// Whether the CA is in a state, so that the creation's journal may be closed.
-    claims: bool,
     /// Standbys that were unreachable when the change began. They are skipped without another
     /// attempt, because each attempt takes seconds to time out.
     unreachable: BTreeSet<NodeKey>,
@@ -69,26 +59,17 @@ struct CaWork<'a> {
 
 /// Runs the CA's steps until none is left.
 pub(super) async fn run(job: Job<'_, EtcdStepCa>, limits: Limits) -> RunResult {
-    let config = job.config;
     let work = CaWork {
+        job: &job,
         hosts: &job.target.hosts,
-        locked: job.locked,
         desired: job.desired,
-        config,
-        claims: job.announced.is_some(),
         unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
-        last: Mutex::new(job.view.observed),
+        last: Mutex::new(job.view.observed.clone()),
         waiting: Mutex::new(None),
     };
     let result = on_hosts::run(&work, limits).await;
-    RunResult {
-        result,
-        observed: work.last.into_inner().unwrap_or_default(),
-        // It has issued no certificate yet.
-        exists: false,
-        archives: BTreeMap::new(),
-        generation: None,
-    }
+    // A CA whose creation failed has issued no certificate yet.
+    RunResult::of(result, work.last.into_inner().unwrap_or_default())
 }
 
 impl CaWork<'_> {
@@ -108,7 +89,7 @@ impl CaWork<'_> {
                     OBSERVE_TIMEOUT.as_secs()
                 ))
             })??;
-            let fact = Fact::Known(facts::from_response(response, &self.owner()));
+            let fact = Fact::Known(facts::from_response(response, &self.desired.owner()));
             facts.insert(key.clone(), fact);
         }
         for key in &self.unreachable {
@@ -118,10 +99,6 @@ impl CaWork<'_> {
             );
         }
         Ok(Observed::of(facts))
-    }
-
-    fn owner(&self) -> String {
-        planner_ca::owner(&self.desired.name)
     }
 
     fn unit(&self) -> String {
@@ -142,7 +119,7 @@ impl CaWork<'_> {
 
     fn request(&self, manifest: Option<String>) -> EnsureRequest {
         EnsureRequest {
-            owner: self.owner(),
+            owner: self.desired.owner(),
             id: self.desired.id.clone(),
             manifest,
             ..EnsureRequest::default()
@@ -173,7 +150,7 @@ impl CaWork<'_> {
 
     async fn retire(&self, key: &NodeKey, unit: &str) -> Result<Ensure, HostError> {
         let request = RetireCaRequest {
-            owner: self.owner(),
+            owner: self.desired.owner(),
             unit: unit.to_owned(),
             ca_directory: planner_ca::directory(self.desired.instance.as_ref()),
         };
@@ -187,7 +164,7 @@ impl CaWork<'_> {
         let machine =
             held(&self.last).host(key).map(|host| host.architecture.clone()).unwrap_or_default();
         let installation = binaries::Installation {
-            owner: &self.owner(),
+            owner: &self.desired.owner(),
             id: &self.desired.id,
             project: Project::StepCa,
             version: &version::STEP_CA,
@@ -215,10 +192,10 @@ impl CaWork<'_> {
                 .call(from, "SealCa", |mut client| async move { client.seal_ca(request).await });
             sealed.await?.sealed
         } else {
-            Box::pin(restore::seal(self.desired, self.config, recipient)).await?.into()
+            Box::pin(restore::seal(self.desired, self.job.config, recipient)).await?.into()
         };
         let request = PlaceCaRequest {
-            owner: self.owner(),
+            owner: self.desired.owner(),
             id: self.desired.id.clone(),
             ca_directory: directory,
             root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
@@ -235,7 +212,7 @@ impl CaWork<'_> {
         self.record(key, step, self.desired.previous_unit.is_some()).await?;
         if planner_ca::stops(self.desired, step) {
             for verb in [Verb::Disable, Verb::Stop] {
-                control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
+                control(self.hosts, key, &self.desired.owner(), &self.unit(), verb, true).await?;
             }
         }
         Ok(Ensure::Updated)
@@ -249,7 +226,7 @@ impl CaWork<'_> {
         let signed = signed.filter(|_| matches!(step, Step::InstallIntermediate { .. }));
         let [min, default, max] = desired.lifetimes.clone();
         let request = InitialiseCaRequest {
-            owner: self.owner(),
+            owner: self.desired.owner(),
             id: desired.id.clone(),
             directory: planner_ca::directory(desired.instance.as_ref()),
             name: desired.name.to_string(),
@@ -267,7 +244,7 @@ impl CaWork<'_> {
             renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
             previous_unit: desired.previous_unit.clone().unwrap_or_default(),
             has_parent: desired.origin.parent_root.is_some(),
-            import: origin::import(desired, self.config).filter(|_| !is_copy),
+            import: origin::import(desired, self.job.config).filter(|_| !is_copy),
             signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
         };
         let response =
@@ -287,7 +264,8 @@ impl CaWork<'_> {
     }
 
     async fn start(&self, key: &NodeKey, step: &Step, verb: Verb) -> Result<Ensure, HostError> {
-        let done = control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
+        let done =
+            control(self.hosts, key, &self.desired.owner(), &self.unit(), verb, true).await?;
         self.record(key, step, self.desired.previous_unit.is_some()).await?;
         Ok(done)
     }
@@ -329,9 +307,12 @@ impl Work for CaWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        let observed = self.locked.observe(|| self.observe_all()).await??;
+        let observed = self.job.locked.observe(|| self.observe_all()).await??;
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
-        steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
+        // The creation's journal may be closed only once the CA is in a state.
+        steps.retain(|step| {
+            self.job.announced.is_some() || !matches!(step, Step::ClaimCreation { .. })
+        });
         *held(&self.last) = observed;
         Ok(Next { wave: planner_ca::wave(self.desired, &steps), left: steps, blocked })
     }
@@ -354,15 +335,14 @@ impl Work for CaWork<'_> {
                 ensure(self.hosts, node, request).await
             }
             Step::EnableUnit { node } => {
-                control(self.hosts, node, &self.owner(), &self.unit(), Verb::Enable, true).await
+                control(self.hosts, node, &self.desired.owner(), &self.unit(), Verb::Enable, true)
+                    .await
             }
             Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
             Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
             Step::AwaitHealthy { node } => self.healthy(node).await,
             Step::Activate { node } | Step::StandBy { node } => self.set_role(node, step).await,
-            Step::ClaimCreation { node } => {
-                session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
-            }
+            Step::ClaimCreation { node } => self.job.claim(node).await,
         }
     }
 

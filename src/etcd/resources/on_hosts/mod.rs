@@ -54,7 +54,7 @@ use crate::{
 };
 
 /// Timeout for observing the hosts during a change.
-const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The provider-side behaviour that is specific to one resource type.
 #[async_trait]
@@ -110,11 +110,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
 
     /// Records a planned creation for the other resources of this run, even if some of its values
     /// are unknown.
-    fn reserve(
-        _context: &Context,
-        _planned: &Self::Config,
-        _read: &Read<Self::Desired>,
-    ) -> Problems {
+    fn reserve(_context: &Context, _planned: &Self::Config) -> Problems {
         Problems::new()
     }
 
@@ -131,14 +127,10 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// does not.
     fn drop_outdated(_state: &mut Self::Config) {}
 
-    /// Sets the observed attributes. Those that could not be observed keep their values.
-    fn set_observed(state: &mut Self::Config, desired: &Self::Desired, observed: &Observed) {
+    /// Sets the observed attributes other than `drift` and `status`. Those that could not be
+    /// observed keep their values.
+    fn set_observed(state: &mut Self::Config, desired: &Self::Desired, _observed: &Observed) {
         Self::set_derived(state, desired);
-        report(
-            &mut state.common_mut().reports,
-            &desired.drift(observed),
-            &desired.status(observed),
-        );
     }
 
     /// The observation request for a node's host.
@@ -266,9 +258,11 @@ impl<K: Kind> Job<'_, K> {
     }
 }
 
+type RunError = executor::Error<String, HostError>;
+
 /// The result of a run.
 pub(crate) struct RunResult {
-    pub(crate) result: Result<(), executor::Error<String, HostError>>,
+    pub(crate) result: Result<(), RunError>,
     pub(crate) observed: Observed,
     /// The resource may already hold data, so it must be stored in the state.
     pub(crate) exists: bool,
@@ -278,11 +272,18 @@ pub(crate) struct RunResult {
     pub(crate) generation: Option<u32>,
 }
 
+impl RunResult {
+    /// The result of a run that leaves no data if it fails, and records no archives.
+    pub(crate) fn of(result: Result<(), RunError>, observed: Observed) -> Self {
+        Self { result, observed, exists: false, archives: BTreeMap::new(), generation: None }
+    }
+}
+
 /// Runs a resource's work, and converts the steps in an error to text.
 pub(crate) async fn run<W: Work<Error = HostError>>(
     work: &W,
     limits: Limits,
-) -> Result<(), executor::Error<String, HostError>> {
+) -> Result<(), RunError> {
     let done = executor::run(work, limits).await;
     done.map(|_| ()).map_err(executor::Error::into_text)
 }
@@ -314,6 +315,12 @@ fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
     outcome
 }
 
+/// Sets all attributes that follow from an observation.
+fn record_observation<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Observed) {
+    K::set_observed(state, desired, observed);
+    report(&mut state.common_mut().reports, &desired.drift(observed), &desired.status(observed));
+}
+
 /// The state after a run.
 fn stored<K: Kind>(
     change: &Change<K::Config>,
@@ -321,8 +328,8 @@ fn stored<K: Kind>(
     ran: RunResult,
     diagnostics: Problems,
 ) -> Outcome<K::Config> {
-    let known = Observed::load(&change.private).ok().flatten();
-    let mut observed = ran.observed.remembering(&known.unwrap_or_default());
+    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
+    let mut observed = ran.observed.remembering(&known);
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();
     let common = values.common_mut();
@@ -334,7 +341,7 @@ fn stored<K: Kind>(
         common.reports.change_plan = change.prior.common().reports.change_plan.clone();
     }
     K::set_installed(&mut values, ran.archives);
-    K::set_observed(&mut values, desired, &observed);
+    record_observation::<K>(&mut values, desired, &observed);
     values.common_mut().reports.clear_drift();
     present(values, observed.store(), diagnostics)
 }

@@ -107,7 +107,7 @@ async fn plan_creation<K: Kind>(
     planned.common_mut().reports.clear_drift();
     planned.common_mut().generation = i64::from(Generation::FIRST).into();
     if let Ok(context) = ready(setup) {
-        diagnostics.extend(K::reserve(&context, planned, read));
+        diagnostics.extend(K::reserve(&context, planned));
     }
     if let Some(desired) = &read.desired {
         preview_creation::<K>(setup, config, planned, read, desired, diagnostics).await;

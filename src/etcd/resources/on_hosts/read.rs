@@ -13,7 +13,10 @@ use planner::{
 use runtime::setup::{not_read, ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Kind, Target, generation, observe::warn_unobserved, settings::Hosted as _, titled};
+use super::{
+    Kind, Target, generation, observe::warn_unobserved, record_observation, settings::Hosted as _,
+    titled,
+};
 use crate::{
     clock::now_ms,
     context::Setup,
@@ -61,7 +64,7 @@ pub(super) async fn read<K: Kind>(
     }
     let mut values = current.state;
     K::drop_outdated(&mut values);
-    K::set_observed(&mut values, desired, &view.observed);
+    record_observation::<K>(&mut values, desired, &view.observed);
     let steps = &mut values.common_mut().reports.change_plan;
     if steps.is_null() {
         *steps = Attr::Known(Vec::new());

@@ -1,7 +1,6 @@
 //! Resources whose steps depend only on earlier steps on the same host.
 
 use std::{
-    collections::BTreeMap,
     fmt::{Debug, Display},
     sync::{
         Mutex,
@@ -48,13 +47,7 @@ pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunR
     let last = Mutex::new(job.view.observed.clone());
     let taking = StepRunner::<K> { job, last, is_first: true.into() };
     let result = run(&taking, limits).await;
-    RunResult {
-        result,
-        observed: taking.last.into_inner().unwrap_or_default(),
-        exists: false,
-        archives: BTreeMap::new(),
-        generation: None,
-    }
+    RunResult::of(result, taking.last.into_inner().unwrap_or_default())
 }
 
 #[async_trait]

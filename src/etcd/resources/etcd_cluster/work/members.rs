@@ -74,6 +74,20 @@ impl ClusterWork<'_> {
         control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
     }
 
+    pub(super) async fn stop(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let unit = names::unit(&self.desired.name, key);
+        control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await
+    }
+
+    /// Stops a member, unless an earlier attempt of the current full restart has stopped it.
+    pub(super) async fn stop_once(&self, key: &NodeKey) -> Result<(), HostError> {
+        if !held(&self.stopped_together).contains(key) {
+            self.stop(key).await?;
+            held(&self.stopped_together).insert(key.clone());
+        }
+        Ok(())
+    }
+
     pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // Query only the members, with a short timeout: a read would block until there is a leader.
         let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
@@ -283,18 +297,9 @@ impl ClusterWork<'_> {
     /// If a host fails, the other members still start. A retry leaves them running, because they
     /// may have quorum by then.
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
-        let is_stopped = |key: &NodeKey| held(&self.stopped_together).contains(key);
-        let stops = nodes.iter().map(|key| async move {
-            if !is_stopped(key) {
-                let unit = names::unit(&self.desired.name, key);
-                control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
-                held(&self.stopped_together).insert(key.clone());
-            }
-            Ok::<_, HostError>(())
-        });
-        let stops = join_all(stops).await;
+        let stops = join_all(nodes.iter().map(|key| self.stop_once(key))).await;
         let mut stopped = nodes.to_vec();
-        stopped.retain(is_stopped);
+        stopped.retain(|key| held(&self.stopped_together).contains(key));
         let started = self.start_all(&stopped).await;
         stops.into_iter().collect::<Result<(), _>>().and(started)?;
         held(&self.stopped_together).clear();
@@ -405,7 +410,7 @@ impl ClusterWork<'_> {
 
     /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
     pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
-        let is_new = |key: &NodeKey| self.joining.contains(key);
+        let is_new = |key: &NodeKey| self.job.view.joining.contains(key);
         let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
         let writes = notes.into_iter().map(|(key, manifest)| async move {
             let mut request = self.request(Vec::new());

@@ -22,11 +22,10 @@ mod upgrade;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Mutex,
-    time::Duration,
 };
 
 use async_trait::async_trait;
-use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
+use host::proto::{EnsureRequest, maintain_request::Work as Care};
 use planner::{
     etcd_cluster::{
         ClusterState, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step,
@@ -48,17 +47,9 @@ use step_log::StepLog;
 
 use crate::{
     etcd_cluster::{EtcdCluster, ca_firewalls, observe},
-    on_hosts::Job,
-    remote::{
-        facts::Facts,
-        hosts::Hosts,
-        requests::{self, control},
-        session::{self, Locked},
-    },
+    on_hosts::{Job, OBSERVE_TIMEOUT},
+    remote::{facts::Facts, hosts::Hosts, requests, session},
 };
-
-/// Timeout for observing a host.
-const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The wait for members to become healthy.
 #[derive(Clone, Copy, Debug)]
@@ -76,14 +67,11 @@ impl Waiting {
 
 /// A cluster change in progress.
 struct ClusterWork<'a> {
+    job: &'a Job<'a, EtcdCluster>,
     /// Includes the write-only values that decrypt a backup.
-    config: Config,
+    config: &'a Config,
     hosts: &'a Hosts,
-    ca: &'a Hosts,
     desired: &'a Desired,
-    locked: &'a Locked<'a>,
-    /// Nodes that are new, or on a new host.
-    joining: &'a BTreeSet<NodeKey>,
     /// The certificates that were known to be revoked when the change began.
     revoked: BTreeSet<u64>,
     run: Mutex<Run>,
@@ -111,18 +99,16 @@ impl<'a> ClusterWork<'a> {
     }
 
     fn new(
-        job: &'a Job<'_, EtcdCluster>,
+        job: &'a Job<'a, EtcdCluster>,
         desired: &'a Desired,
         run: Run,
         observed: &Observed,
     ) -> Self {
         let work = Self {
-            config: job.config.clone(),
+            job,
+            config: job.config,
             hosts: &job.target.hosts,
-            ca: &job.target.ca,
             desired,
-            locked: job.locked,
-            joining: &job.view.joining,
             revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
             run: Mutex::new(run),
             steps: StepLog::default(),
@@ -206,8 +192,8 @@ impl Work for ClusterWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        let (mut facts, mut troubles) = self.locked.observe(|| self.observe_hosts()).await??;
-        ca_firewalls::add(self.ca, &mut facts).await;
+        let (mut facts, mut troubles) = self.job.locked.observe(|| self.observe_hosts()).await??;
+        ca_firewalls::add(&self.job.target.ca, &mut facts).await;
         let observed = Observed::of(facts).with_revoked(&self.revoked);
         let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
         if (held(&self.run).needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
@@ -319,10 +305,7 @@ impl ClusterWork<'_> {
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
             Step::Reconnect { nodes } => self.reconnect(nodes).await,
             Step::RestartTogether { nodes } => self.restart_all(nodes).await,
-            Step::StopMember { node } => {
-                let unit = names::unit(&self.desired.name, node);
-                control(self.hosts, node, &self.owner(), &unit, Verb::Stop, true).await
-            }
+            Step::StopMember { node } => self.stop(node).await,
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
             Step::RemoveMember { node, member_id, why: Removal::Withdrawn } => {

@@ -16,14 +16,11 @@ impl ClusterWork<'_> {
     /// leaves such members running, because they may have quorum by then.
     pub(super) async fn reconnect(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let starts = nodes.iter().map(|key| async move {
-            let (owner, unit) = (self.owner(), names::unit(&self.desired.name, key));
-            if !held(&self.stopped_together).contains(key) {
-                control(self.hosts, key, &owner, &unit, Verb::Stop, true).await?;
-                held(&self.stopped_together).insert(key.clone());
-            }
+            self.stop_once(key).await?;
             let items = written_with_proxy(&self.state(), key);
             self.write_with_note(key, Note::NeedsRestart, self.request(items)).await?;
-            control(self.hosts, key, &owner, &unit, Verb::Start, false).await
+            let unit = names::unit(&self.desired.name, key);
+            control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
         });
         join_all(starts).await.into_iter().try_for_each(|result| result.map(drop))?;
         held(&self.stopped_together).clear();

@@ -70,7 +70,7 @@ impl ClusterWork<'_> {
             )?,
             ..order(&desired, key, role, &sources)
         };
-        let issued = issue(self.hosts, self.ca, key, order).await;
+        let issued = issue(self.hosts, &self.job.target.ca, key, order).await;
         if let Err(error @ HostError::Ca { .. }) = &issued {
             held(&self.run).lose_ca();
             if held(&self.run).defers_signing(self.desired, &last) {
@@ -96,6 +96,6 @@ impl ClusterWork<'_> {
                 return Ok(root);
             }
         }
-        issuance::root(self.hosts, self.ca, &self.desired.issuer).await
+        issuance::root(self.hosts, &self.job.target.ca, &self.desired.issuer).await
     }
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use host::proto::{
     CertificateQuery, CopiedFile, ObserveRequest, RetireJobRequest, TakeOverRequest,
-    control_unit_request::Verb,
 };
 use planner::{
     etcd_cluster as cluster,
@@ -20,7 +19,7 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 use super::{ClusterWork, held};
 use crate::{
     etcd_cluster::takeover::{read_roots, try_credentials},
-    remote::requests::{control, ensured},
+    remote::requests::ensured,
 };
 
 impl ClusterWork<'_> {
@@ -143,8 +142,7 @@ impl ClusterWork<'_> {
         if !is_untouched {
             // An interrupted run has enabled our unit, and a reboot may have started it with that
             // run's files.
-            let unit = names::unit(&self.desired.name, key);
-            control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+            self.stop(key).await?;
         }
         self.start(key).await?;
         Ok(Ensure::Updated)
