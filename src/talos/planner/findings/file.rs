@@ -237,6 +237,14 @@ fn file(
         check_writable(desired, observed, (index, target), place, actual)
             .unwrap_or_else(|| Finding::step(transfer(target, place.clone(), replaces)))
     };
+    // An adopted file is replaced only with `overwrite`.
+    let replace = |is_owned| {
+        if is_owned || desired.overwrite {
+            write(true)
+        } else {
+            name_conflict(desired, target, node)
+        }
+    };
     match (size, same, recorded) {
         (Some(size), Some(same), _) if size == same.bytes.size_bytes => {
             if is_current(desired, observed, same) {
@@ -244,21 +252,12 @@ fn file(
             }
             let sentence =
                 other_build(&format!("{label}: {volid}"), &same.bytes, place.bytes.as_ref());
-            Some(if same.is_owned || desired.overwrite {
-                write(true).with_drift(sentence)
-            } else {
-                name_conflict(desired, target, node).with_drift(sentence)
-            })
+            Some(replace(same.is_owned).with_drift(sentence))
         }
         (Some(size), Some(same), _) => {
             let sentence =
                 format!("{label}: {volid} has {size} bytes instead of {}", same.bytes.size_bytes);
-            // An adopted file is replaced only with `overwrite`.
-            Some(if same.is_owned || desired.overwrite {
-                write(true).with_drift(sentence)
-            } else {
-                name_conflict(desired, target, node).with_drift(sentence)
-            })
+            Some(replace(same.is_owned).with_drift(sentence))
         }
         (None, Some(_), _) => Some(write(false).with_drift(format!("{label}: {volid} is missing"))),
         (Some(_), None, _) if desired.overwrite => Some(write(true)),
