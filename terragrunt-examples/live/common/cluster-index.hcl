@@ -57,7 +57,7 @@ locals {
   mistakes = flatten([
     for name, parts in local.parts : concat(
       [for id in [try(local.clusters[name].cluster_id, 101)] : { names = [name], sentence = "clusters/${name}/cluster.hcl sets cluster_id = ${id}. It must be from 101 to 254, because addresses and VM IDs are derived from it." } if try(id < 101 || id > 254, true)],
-      [for key in ["bgp", "firewall", "health_checks", "rolling_upgrades"] : { names = [name], sentence = "${key} of clusters/${name}/cluster.hcl must be true or false." } if !can(tobool(lookup(local.clusters[name], key, null)))],
+      [for key in ["bgp", "firewall", "health_checks", "rolling_upgrades"] : { names = [name], sentence = "${key} of clusters/${name}/cluster.hcl must be true or false." } if !contains(["true", "false", "null"], trim(jsonencode(lookup(local.clusters[name], key, false)), "\""))],
       [for key in setsubtract(keys(local.required), parts[0].names) : { names = [name], sentence = "clusters/${name}/cluster.hcl does not set ${key}, which is required." }],
       [
         for part in parts : [
