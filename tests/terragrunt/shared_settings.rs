@@ -68,16 +68,17 @@ fn maps_merge_and_lists_replace_in_both_halves() -> Outcome {
          [1]\nconfig_patches = [1]",
     )?;
     add(&tree, "clusters/cluster-103/cluster.hcl", "nameservers = [2]\nconfig_patches = null")?;
-    let talos = inputs(&tree, "clusters/cluster-103/config")?;
+    let unit = tree.json("clusters/cluster-103/config", &["render", "--format", "json"])?;
+    let talos = &unit["inputs"];
     assert_eq!(
         json!([
             talos["network"]["ipv6"],
             talos["network"]["public_mtu"],
             talos["mesh_interface"],
             talos["nameservers"],
-            talos["config_patches"]
+            unit["generate"]["patches"]["contents"]
         ]),
-        json!([false, 1500, "eth1", [2], []])
+        json!([false, 1500, "eth1", [2], "{}"])
     );
     Ok(())
 }

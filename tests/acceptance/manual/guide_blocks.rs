@@ -93,7 +93,7 @@ fn context() -> String {
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 8] = [
+const ELSEWHERE: [&str; 10] = [
     "proxmox_",
     "tls_private_key",
     "module",
@@ -102,6 +102,8 @@ const ELSEWHERE: [&str; 8] = [
     "backup_secrets",
     "artifact_overrides",
     "nameservers",
+    "controlplane_patches",
+    "clusters = {",
 ];
 
 const TOP_LEVEL: [&str; 9] = [
