@@ -5,7 +5,7 @@ use model::{Path, Problems};
 use crate::{
     config::{common::Common, node::NodeConfig},
     host::{permissions, unmanaged},
-    lifecycle::on_hosts::{OnHosts, View},
+    lifecycle::on_hosts::{OnHosts, View, titled},
     name::Name,
     observation::facts::{Fact, HostFacts},
 };
@@ -30,7 +30,7 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         check_host(&node.host, host, &place, problems);
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
-            refuse_existing(&capitalize(D::WHAT), desired.name(), &node.host, problems);
+            refuse_existing::<D>(desired.name(), &node.host, problems);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, problems);
     }
@@ -56,11 +56,6 @@ pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems)
             unmanaged::check_units(name, host, |_| true, &place, problems);
         }
     }
-}
-
-fn capitalize(what: &str) -> String {
-    let (first, rest) = what.split_at(1);
-    format!("{}{rest}", first.to_uppercase())
 }
 
 /// Rejects hosts that the provider does not support.
@@ -115,12 +110,12 @@ pub(crate) fn reachable<'a>(
 }
 
 /// Refuses to create a resource that a host has under another ID.
-pub(crate) fn refuse_existing(what: &str, name: &Name, host: &str, problems: &mut Problems) {
+pub(crate) fn refuse_existing<D: OnHosts>(name: &Name, host: &str, problems: &mut Problems) {
     let cause = "This provider created it, but it is not in this state. Nothing was changed.";
     let hint = format!(
         "Import it with the ID {name}@{host}. If you have only renamed the resource, add a \
          `moved` block instead."
     );
-    let summary = format!("{what} {name} already exists on {host}");
+    let summary = format!("{} already exists on {host}", titled::<D>(name.as_str()));
     problems.error(Common::NAME, summary, cause).hint(hint);
 }
