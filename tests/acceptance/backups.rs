@@ -6,6 +6,7 @@ mod frozen_chains;
 mod passphrase;
 
 pub(crate) mod point_in_time;
+mod policy;
 mod restore;
 mod snapshots;
 mod stores;

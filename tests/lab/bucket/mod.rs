@@ -2,6 +2,7 @@
 
 mod client;
 mod server;
+mod user;
 
 use std::fs;
 use std::io;

@@ -130,7 +130,7 @@ impl Server {
     }
 }
 
-fn in_directory(binary: &Path, directory: &Path) -> Command {
+pub(super) fn in_directory(binary: &Path, directory: &Path) -> Command {
     let mut process = command(&[binary]);
     process.current_dir(directory).env_clear();
     process.envs([command::NO_AWS_METADATA]);
