@@ -1,14 +1,18 @@
 //! The etcd units: their own validation, and their lifecycle on real hosts, including a host that
 //! is down.
 
+mod access_keys;
 mod own_settings;
 
 use std::{error::Error, fs, os::unix::fs::PermissionsExt};
 
 use lab::{HostSpec, Release};
+use serde_json::json;
 use tests::{Outcome, Site, cluster::Member};
 
 use crate::tree::{Tree, copy};
+
+const README: &str = "terragrunt-examples/live/etcd/README.md";
 
 /// No user has its identity.
 const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
@@ -18,6 +22,25 @@ const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9a
 fn without_hosts() -> Result<Tree, Box<dyn Error>> {
     let mut tree = Tree::new()?;
     tree.set("ETCD_HOSTS", "127.0.0.1");
+    Ok(tree)
+}
+
+/// Such a tree with a bucket, restore tests and shared access keys.
+fn with_shared_keys() -> Result<Tree, Box<dyn Error>> {
+    let mut tree = without_hosts()?;
+    tree.pretend("etcd/ca", &json!({"issuer": {"name": "main"}}))?;
+    for (name, value) in [
+        ("ETCD_BACKUP_RECIPIENTS", RECIPIENT),
+        ("ETCD_CA_BACKUP_RECIPIENTS", RECIPIENT),
+        ("ETCD_BACKUP_BUCKET", "acme"),
+        ("ETCD_BACKUP_PREFIX", "prod"),
+        ("ETCD_RESTORE_TEST", "true"),
+        ("ETCD_BACKUP_ACCESS_KEY_ID", "shared-upload"),
+        ("ETCD_RETENTION_ACCESS_KEY_ID", "shared-retention"),
+        ("ETCD_RESTORE_TEST_ACCESS_KEY_ID", "shared-restore-test"),
+    ] {
+        tree.set(name, value);
+    }
     Ok(tree)
 }
 

@@ -19,7 +19,15 @@ locals {
   encryption = ["recipients", "passphrase", "kms_key_id"]
   own_key    = anytrue([for name in local.encryption : can(local.settings.backup[name])])
   inherited  = try({ for name, value in local.etcd.ca_backup : name => value if !local.own_key || !contains(concat(local.encryption, can(local.settings.backup.kms_key_id) ? [] : ["kms_endpoint", "kms_credentials"]), name) }, null)
-  backup     = try(local.settings.backup == null ? null : merge(local.inherited, local.settings.backup), local.settings.backup, local.etcd.ca_backup)
+
+  # An s3 block without a bucket, such as one with only an access key, is merged into the shared one. With a bucket, it replaces it.
+  merged_s3 = try({ for s3 in [local.settings.backup.s3] : "s3" => merge(local.inherited.s3, s3) if can(keys(s3)) && !can(s3.bucket) }, {})
+
+  # The provider requires a secrets_version with secrets, and rejects one without.
+  has_access_key = try(anytrue([for block in local.settings.backup : try(block.access_key_id != null, false)]), false)
+  own_version    = local.has_access_key ? { secrets_version = local.etcd.secrets_version } : {}
+
+  backup = try(local.settings.backup == null ? null : merge(local.inherited, local.own_version, local.settings.backup, local.merged_s3), local.settings.backup, local.etcd.ca_backup)
 
   # The name selects the CA's folder of backups and its files on the members' hosts.
   namesakes = [for unit, ca in local.etcd.cas : "etcd/${unit}" if ca.name == local.settings.name && unit != local.unit]

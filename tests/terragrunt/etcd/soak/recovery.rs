@@ -9,9 +9,11 @@ use lab::{
 };
 use tests::{Outcome, cluster::Member, page::code};
 
-use crate::{etcd::prepared, tree::Tree};
+use crate::{
+    etcd::{README, prepared},
+    tree::Tree,
+};
 
-const README: &str = "terragrunt-examples/live/etcd/README.md";
 const PASSWORD: &str = "password-of-patroni";
 
 /// The key that each cluster stores its own name in. Patroni may read it.
