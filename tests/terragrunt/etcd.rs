@@ -10,7 +10,10 @@ use lab::{HostSpec, Release};
 use serde_json::json;
 use tests::{Outcome, Site, cluster::Member};
 
-use crate::tree::{Tree, copy};
+use crate::{
+    tree::{Tree, copy},
+    values::inputs,
+};
 
 const README: &str = "terragrunt-examples/live/etcd/README.md";
 
@@ -82,6 +85,24 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
         plan.expect_output(error);
     }
     Ok(())
+}
+
+#[test]
+fn the_restore_of_lost_clusters_changes_with_the_hosts_and_has_no_trigger() -> Outcome {
+    let mut tree = with_shared_keys()?;
+    tree.set("ETCD_RESTORE_LOST", "true");
+    let expect = |tree: &Tree, gone_nodes: &[&str]| -> Outcome {
+        let s3 = json!({"bucket": "acme", "prefix": "prod", "region": "eu-central-1"});
+        let expected = json!({"from": "latest", "gone_nodes": gone_nodes, "s3": s3});
+        assert_eq!(inputs(tree, "etcd/k8s")?["restore"], expected);
+        Ok(())
+    };
+    expect(&tree, &["1", "replaced by 127.0.0.1"])?;
+    tree.set("ETCD_HOSTS", "127.0.0.2,127.0.0.3");
+    expect(&tree, &["1", "2", "replaced by 127.0.0.2, 127.0.0.3"])?;
+    let nodes = r#"nodes = { a = { host = "127.0.0.2", machine = "vm-7" } }"#;
+    fs::write(tree.live("etcd/k8s/cluster.hcl"), format!("locals {{\n{nodes}\n}}\n"))?;
+    expect(&tree, &["a", "replaced by 127.0.0.2 (vm-7)"])
 }
 
 /// Three hosts, and a tree that works on them.

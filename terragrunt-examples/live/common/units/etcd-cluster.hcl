@@ -47,8 +47,12 @@ locals {
   # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
   # are not in the state or have only new hosts, because that restore has no trigger.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
-  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(local.settings.nodes) } : null
+  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = concat(keys(local.settings.nodes), [local.new_hosts]) } : null
   requested  = lookup(local.settings, "restore", local.lost)
+
+  # The provider does not accept a restore block that is already in the state as consent to another recovery, so the block must
+  # change with the hosts. A trigger would also restore in place. gone_nodes ignores this entry, which cannot be a node key.
+  new_hosts = try("replaced by ${join(", ", [for node in local.settings.nodes : try("${node.host} (${node.machine})", node.host)])}", "")
 
   # Matches a backup's path relative to the cluster's folder, its key and its URL, but not a path that starts with /, . or ~.
   is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.requested["from"]))
