@@ -2,6 +2,7 @@
 //! is down.
 
 mod access_keys;
+mod drill;
 mod own_settings;
 
 use std::{error::Error, fs, os::unix::fs::PermissionsExt};

@@ -1,4 +1,5 @@
-//! The production example loses all of its hosts, and its README brings it back on new ones.
+//! The README restores the production example on new hosts: after the loss of all hosts, and as a
+//! drill.
 
 use std::{error::Error, fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
@@ -10,7 +11,7 @@ use lab::{
 use tests::{Outcome, cluster::Member, page::code};
 
 use crate::{
-    etcd::{README, prepared},
+    etcd::{README, drill, prepared},
     tree::Tree,
 };
 
@@ -75,6 +76,60 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let removal = code(README, "## Remove a cluster", "shell")?.concat();
     follow(&tree, &age, &removal)?;
     assert_eq!(backups(&bucket, "config", "-final.db.age")?.len(), 1);
+    site.down()
+}
+
+#[test]
+fn the_readme_restores_a_drill_beside_production() -> Outcome {
+    if !Server::Minio2024.is_available_or_skip() {
+        return Ok(());
+    }
+    let (mut site, mut tree) = prepared("terragrunt-copy")?;
+    let network = site.lab.network().ok_or("a network")?;
+    let bucket = Bucket::start_on(Server::Minio2024, network.gateway(Family::V4))?;
+    let age = Program::newest("age")?.ensure(&Home::open()?)?;
+    configure(&mut tree, &bucket, &age)?;
+    for unit in ["etcd/events", "etcd/config"] {
+        fs::remove_dir_all(tree.live(unit))?;
+    }
+    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
+    site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
+    let (first, new) = (&site.hosts()[0], &site.hosts()[3..]);
+    let original = member(first, "k8s", 2379);
+    original.etcdctl(&["put", KEY, "k8s"])?;
+    on_host(first, &["delta", "k8s", "--now"])?;
+
+    drill::add_units(&tree, |content| with_hosts(content, new))?;
+    let policy = code("docs/guides/backup-storage.md", "## One key for each cluster", "json")?;
+    let policy = policy.concat().replace("acme-etcd", bucket.name());
+    let user = bucket.add_user("k8s-drill-upload", &policy.replace("k8s", "backups/k8s-drill"))?;
+    let secrets = format!(
+        "backup_secrets = {{ \"s3.secret_access_key\" = \"{}\" }}\nrestore_identity = <<EOF\n\
+         {}EOF\n",
+        user.access_key.1,
+        fs::read_to_string(tree.live("../identity.txt"))?,
+    );
+    let file = tree.live("../.config/etcd-secrets/k8s-drill.tfvars");
+    fs::write(&file, secrets)?;
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
+    let steps = code(README, drill::HEADING, "shell")?;
+    follow(&tree, &age, &steps[1])?;
+
+    // `Member` expects the root of the shared CA.
+    let stem = "/etc/etcd/ssl/etcd-k8s-drill-1-client";
+    let get = format!(
+        "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert \
+         /etc/etcd/ssl/drill-ca-root_ca.crt --cert {stem}.crt --key {stem}.key get {KEY} \
+         --print-value-only"
+    );
+    assert_eq!(new[0].root_text(&get.split(' ').collect::<Vec<_>>())?, "k8s");
+    assert!(!backups(&bucket, "k8s-drill", ".db.age")?.is_empty());
+
+    follow(&tree, &age, &steps[2])?;
+    assert!(!tree.live("etcd/k8s-drill").exists());
+    on_host(first, &["backup", "k8s", "--now"])?;
+    let plan = tree.all("etcd", &["plan", "-no-color", "-detailed-exitcode"])?;
+    assert_eq!(plan.code, 0, "{plan}");
     site.down()
 }
 

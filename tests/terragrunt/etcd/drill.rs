@@ -1,0 +1,57 @@
+//! The units of the README's recovery drill. `soak::recovery` runs it on hosts.
+
+use std::fs;
+
+use serde_json::{Value as Json, json};
+use tests::{Outcome, page::code};
+
+use crate::{
+    etcd::{README, with_shared_keys},
+    tree::Tree,
+    values::inputs,
+};
+
+pub(super) const HEADING: &str = "## Run a recovery drill";
+
+/// Follows the first step. `adapt` gets the content of each file.
+pub(super) fn add_units(tree: &Tree, adapt: impl Fn(&str) -> String) -> Outcome {
+    tree.shell("etcd", &format!("set -e\n{}", code(README, HEADING, "shell")?[0]))?.expect_ok();
+    for content in code(README, HEADING, "hcl")? {
+        let file = content.lines().next().and_then(|line| line.strip_prefix("# "));
+        fs::write(tree.live("etcd").join(file.ok_or("a file name")?), adapt(&content))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_drill_gets_no_key_url_host_or_ca_of_production() -> Outcome {
+    let mut tree = with_shared_keys()?;
+    tree.edit(
+        "common/etcd.hcl",
+        "    point_in_time_recovery",
+        "ping = {}\npoint_in_time_recovery",
+    )?;
+    tree.edit("common/etcd.hcl", "locals {\n", "locals {\napi_servers = local.nodes\n")?;
+    // It would declare the nodes of the original lost.
+    tree.set("ETCD_RESTORE_LOST", "true");
+    let production = inputs(&tree, "etcd/k8s")?;
+    assert_eq!(production["backup"]["ping"], json!({}), "{production}");
+
+    add_units(&tree, str::to_owned)?;
+    tree.pretend("etcd/drill-ca", &json!({"issuer": {"name": "drill-ca"}}))?;
+    let (drill, ca) = (inputs(&tree, "etcd/k8s-drill")?, inputs(&tree, "etcd/drill-ca")?);
+    let s3 = &production["restore"]["s3"];
+    assert_eq!(drill["restore"], json!({"from": "latest", "cluster": "k8s", "s3": s3}));
+    assert_eq!(drill["name"], "k8s-drill");
+    assert_eq!(drill["issuer"]["name"], "drill-ca");
+    assert_eq!(drill["backup"]["s3"]["access_key_id"], "k8s-drill-upload");
+    for absent in
+        [&drill["backup"]["ping"], &drill["final_snapshot"], &ca["backup"], &ca["restore"]]
+    {
+        assert_eq!(*absent, Json::Null, "{drill} {ca}");
+    }
+    let both = format!("{drill} {ca}");
+    assert!(!both.contains("shared-") && !both.contains("127.0.0.1"), "{both}");
+    assert_eq!(inputs(&tree, "etcd/k8s")?, production);
+    Ok(())
+}
