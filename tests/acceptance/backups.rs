@@ -3,6 +3,7 @@
 
 mod etcd_ansible;
 mod frozen_chains;
+mod history;
 mod passphrase;
 
 pub(crate) mod point_in_time;

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 use crate::http::{Reply, Request};
 
@@ -11,6 +12,10 @@ use crate::http::{Reply, Request};
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
     pub whole: BTreeMap<String, Vec<u8>>,
+    /// The store's clock in Unix seconds, if it is not this machine's.
+    pub now_s: Option<i64>,
+    /// When each object was uploaded. One that a test has inserted counts as new.
+    written_s: BTreeMap<String, i64>,
     uploads: BTreeMap<String, BTreeMap<usize, Vec<u8>>>,
     uploads_started: usize,
 }
@@ -45,6 +50,22 @@ pub(crate) fn error(status: u16, code: &str) -> Reply {
 }
 
 impl Objects {
+    /// Stores an object, as an upload does.
+    pub fn put(&mut self, key: String, content: Vec<u8>) {
+        self.written_s.insert(key.clone(), self.clock_s());
+        self.whole.insert(key, content);
+    }
+
+    fn clock_s(&self) -> i64 {
+        self.now_s.unwrap_or_else(|| OffsetDateTime::now_utc().unix_timestamp())
+    }
+
+    fn last_modified(&self, key: &str) -> String {
+        let at_s = self.written_s.get(key).copied().unwrap_or_else(|| self.clock_s());
+        let at = OffsetDateTime::from_unix_timestamp(at_s).expect("a recent time");
+        at.format(&Rfc3339).expect("a year of four digits")
+    }
+
     pub fn answer(&mut self, request: Request) -> Reply {
         let path = &request.path[1..];
         let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
@@ -64,7 +85,7 @@ impl Objects {
             }
             "PutObject" => {
                 let confirmed = checksum(&request.body);
-                self.whole.insert(key, request.body);
+                self.put(key, request.body);
                 Reply::new(200, "").with("x-amz-checksum-sha256", confirmed)
             }
             "CreateMultipartUpload" => {
@@ -96,7 +117,7 @@ impl Objects {
                     .flat_map(|part| digest(&SHA256, part).as_ref().to_vec())
                     .collect();
                 let confirmed = format!("{}-{}", checksum(&digests), parts.len());
-                self.whole.insert(key, parts.into_values().flatten().collect());
+                self.put(key, parts.into_values().flatten().collect());
                 let result = format!(
                     "<CompleteMultipartUploadResult><ChecksumSHA256>{confirmed}</ChecksumSHA256></\
                      CompleteMultipartUploadResult>"
@@ -144,8 +165,9 @@ impl Objects {
         for (key, bytes) in self.whole.iter().filter(|(key, _)| key.starts_with(prefix)) {
             let _ = write!(
                 text,
-                "<{entry}><Key>{key}</Key>{version}<LastModified>2026-12-21T09:30:00.000Z</\
-                 LastModified><Size>{}</Size></{entry}>",
+                "<{entry}><Key>{key}</Key>{version}<LastModified>{}</LastModified><Size>{}</Size></\
+                 {entry}>",
+                self.last_modified(key),
                 bytes.len()
             );
         }

@@ -83,6 +83,7 @@ const CLUSTER: &[Group<'static>] = &[
             "id",
             "generation",
             "restored_from",
+            "incarnation",
             "certificate_scope",
             "host_keys",
         ],

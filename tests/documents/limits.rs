@@ -25,6 +25,7 @@ YAML nodes of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_NO
 Nesting of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
 A snapshot | etcd/resources/backup/snapshot.rs | MAX_BYTES
 The manifest of a backup | etcd/resources/restore/mod.rs | MAX_MANIFEST_BYTES
+The users and roles | core/host/node.rs | ANSWER_LIMIT
 The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
 An etcd-ansible backup | etcd/resources/restore/backup.rs | ENVELOPE
 Objects in | core/store/bucket.rs | MAX_LISTED

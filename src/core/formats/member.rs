@@ -41,6 +41,12 @@ pub fn data_directory(manifest: &str, configuration: &str) -> Option<String> {
     manifest["origin"]["data"].as_str().map(str::to_owned).or_else(configured)
 }
 
+/// The incarnation of the cluster, according to its manifest in a host's ledger.
+pub fn incarnation(manifest: &str) -> u32 {
+    let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
+    manifest["incarnation"].as_u64().and_then(|number| number.try_into().ok()).unwrap_or(1)
+}
+
 /// The end of the path of a member's token key, which is beside its client key.
 pub const TOKEN_KEY_SUFFIX: &str = "-token.pem";
 

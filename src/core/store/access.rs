@@ -5,7 +5,6 @@ use std::io::Read as _;
 use formats::backup::{
     Credentials, Job, Manifest,
     access::{FOLDER, Record, RecordName, Rules},
-    folder,
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
 
@@ -22,7 +21,7 @@ impl Bucket {
         draft: Manifest,
         rules: &Rules,
     ) -> Result<(), Error> {
-        let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
+        let folder = job.folder();
         let files = self.list(&format!("{folder}{FOLDER}")).await?;
         let Some(name) =
             RecordName::next(&files, &draft, rules, job.name.as_str(), &job.chain_settings())

@@ -153,8 +153,10 @@ impl Bucket {
                 return Err(self.too_many("objects", folder, max_objects));
             }
             files.extend(page.contents().iter().filter_map(|object| {
+                // No backup has such a name, and names are shown in terminals.
+                let path = object.key().filter(|key| !key.contains(char::is_control))?;
                 Some(Listed {
-                    path: object.key()?.strip_prefix(folder)?.to_owned(),
+                    path: path.strip_prefix(folder)?.to_owned(),
                     size: u64::try_from(object.size().unwrap_or_default()).unwrap_or_default(),
                     written_s: object.last_modified().map_or(0, DateTime::secs),
                 })

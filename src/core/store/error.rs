@@ -24,6 +24,8 @@ pub enum Kind {
     Region,
     /// Object Lock or a legal hold protects the object.
     Locked,
+    /// The object is in an archive storage class.
+    Archived,
     /// The service did not respond.
     Unreachable,
     /// The service is overloaded or failed temporarily.
@@ -140,6 +142,10 @@ impl Error {
             }
             Kind::Region => "Set the region to that of the bucket.",
             Kind::Locked => "The object can be deleted after its lock expires.",
+            Kind::Archived => {
+                "The object is archived. Make it readable with `aws s3api restore-object`, which \
+                 can take hours, or choose a newer backup."
+            }
             Kind::Unreachable => {
                 "Check the address, DNS and the firewall between this machine and the service. If \
                  the service uses a private CA, set ca_certificate. Behind a proxy, set \
@@ -193,6 +199,7 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
         | "AuthorizationHeaderMalformed"
         | "IllegalLocationConstraintException" => Kind::Region,
         "ObjectLocked" | "InvalidRetentionPeriod" => Kind::Locked,
+        "InvalidObjectState" => Kind::Archived,
         "BadDigest" | "XAmzContentSHA256Mismatch" | "InvalidDigest" | "IncompleteBody" => {
             Kind::Damaged
         }
@@ -213,5 +220,16 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
             409 | 429 | 500.. => Kind::Busy,
             _ => Kind::Other,
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_archived_object_is_not_a_denial() {
+        let archived = Error::new(kind("InvalidObjectState", 403), "reading", "it is archived");
+        assert!(archived.hint().contains("aws s3api restore-object"));
     }
 }

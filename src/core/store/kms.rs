@@ -9,6 +9,7 @@ use aws_config::{
 use aws_sdk_kms::{Client, primitives::Blob};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use formats::backup::{Credentials, Kms as Settings};
+use tokio::sync::Mutex;
 
 use crate::{
     bucket::settings,
@@ -17,8 +18,30 @@ use crate::{
 };
 
 /// A KMS client.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Kms(pub(crate) Client);
+
+/// The clients of one restore, by region. Each client resolves its credentials once, and every
+/// delta has a key of its own.
+#[derive(Debug, Default)]
+pub struct KmsClients(Mutex<BTreeMap<String, Kms>>);
+
+impl KmsClients {
+    /// Like [`Kms::open`]. The settings of successive calls may differ only in the key and region.
+    pub async fn get(
+        &self,
+        kms: &Settings,
+        credentials: Option<&Credentials>,
+    ) -> Result<Kms, Error> {
+        let mut clients = self.0.lock().await;
+        if let Some(client) = clients.get(&kms.region) {
+            return Ok(client.clone());
+        }
+        let client = Kms::open(kms, credentials).await?;
+        clients.insert(kms.region.clone(), client.clone());
+        Ok(client)
+    }
+}
 
 /// A secret that is encrypted with a KMS key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,4 +131,20 @@ pub async fn default_region() -> Option<String> {
 
 fn to_hash_map(context: &BTreeMap<String, String>) -> HashMap<String, String> {
     context.clone().into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_restore_opens_one_client_for_each_region() {
+        let (clients, key) = (KmsClients::default(), |text: &str| text.to_owned());
+        let credentials = Credentials { access_key_id: key("a"), secret_access_key: key("b") };
+        for arn in ["eu-west-1:1:key/a", "eu-west-1:1:key/b", "eu-central-1:1:key/a"] {
+            let settings = Settings::of(&format!("arn:aws:kms:{arn}"), None, None);
+            clients.get(&settings, Some(&credentials)).await.expect("a client");
+        }
+        assert_eq!(clients.0.lock().await.len(), 2);
+    }
 }

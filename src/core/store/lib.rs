@@ -39,7 +39,7 @@ pub use error::{Error, Kind};
 pub use file_key::FileKey;
 pub use formats::{backup::Credentials, error::chain};
 pub use identity::InvalidIdentity;
-pub use kms::{Kms, KmsCiphertext, default_region};
+pub use kms::{Kms, KmsCiphertext, KmsClients, default_region};
 pub use passphrase::{InvalidPassphrase, check_passphrase, passphrase_id, protect_key, unlock_key};
 pub use proxy::check_proxy;
 pub use salted::Salted;

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use model::{Attr, List, Model, Problem, Problems, Schema};
 use planner::{
-    backup::{BackupName, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible, folder},
+    backup::{
+        BackupName, History, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible, folder,
+    },
     config::descriptions::AWS_CREDENTIALS,
     name::Name,
     timestamp::rfc3339,
@@ -37,7 +39,7 @@ pub(crate) struct Config {
     backups: List<Backup>,
     /// Details of the latest backup, or `null` if there are no backups. For a backup of
     /// etcd-ansible, only `path` and `taken_at` are set, and its offline backups are not
-    /// considered.
+    /// considered. Neither is what a cluster wrote after a recovery had superseded it.
     #[tf(computed, nested)]
     newest: Attr<Details>,
     /// The spans in which every revision can be [restored](../guides/point-in-time-recovery.md),
@@ -55,6 +57,8 @@ struct Backup {
     path: Attr<String>,
     /// The `id` of the cluster that was backed up, or `null` for a backup of etcd-ansible.
     cluster_id: Attr<String>,
+    /// The `incarnation` of that cluster, or `null` for a backup of etcd-ansible.
+    incarnation: Attr<i64>,
     /// When the backup was taken, in RFC 3339 format.
     taken_at: Attr<String>,
     /// Size of the encrypted file in bytes.
@@ -108,7 +112,7 @@ fn size(bytes: u64) -> Attr<i64> {
 
 fn recovery_window(window: &Window) -> RecoveryWindow {
     RecoveryWindow {
-        cluster_id: host::shown(&window.cluster_id).into(),
+        cluster_id: History::parse(&window.cluster_id).id.into(),
         from_time: time(window.first.at_s),
         to_time: time(window.last.at_s),
         from_revision: window.first_revision.into(),
@@ -159,13 +163,18 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     let described =
         completed.iter().take(MAX_MANIFESTS).map(|(name, _)| describe(&bucket, &folder, name));
     let described = join_all(described).await;
-    let newest = described.first().cloned().transpose().map_err(failed)?;
+    let current = catalogue.newest_current();
+    let newest = match &current {
+        Some(name) => Some(describe(&bucket, &folder, name).await.map_err(failed)?),
+        None => None,
+    };
     let backups = completed.iter().enumerate().map(|(index, (name, bytes))| {
         let described = described.get(index).and_then(|described| described.as_ref().ok());
         let rehearsed = rehearsed.get(name);
         Backup {
             path: name.snapshot().into(),
-            cluster_id: name.cluster_id.clone().into(),
+            cluster_id: name.history().id.into(),
+            incarnation: i64::from(name.history().incarnation).into(),
             taken_at: time(name.taken_s),
             size: size(*bytes),
             rehearsed_at: match rehearsed {
@@ -182,13 +191,11 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     let mut backups: Vec<(i64, Backup)> = taken.zip(backups).collect();
     let inherited = etcd_ansible::backups(&catalogue.files);
     let newest = match inherited.iter().find(|backup| !backup.is_offline) {
-        Some(backup) if backups.first().is_none_or(|(own_s, _)| backup.taken_s > *own_s) => {
-            Some(Details {
-                path: backup.path.clone().into(),
-                taken_at: time(backup.taken_s),
-                ..Details::default()
-            })
-        }
+        Some(backup) if current.is_none_or(|own| backup.taken_s > own.taken_s) => Some(Details {
+            path: backup.path.clone().into(),
+            taken_at: time(backup.taken_s),
+            ..Details::default()
+        }),
         _ => newest,
     };
     // A stable merge, because the names of those backups order them better than their times do.

@@ -1,7 +1,7 @@
 //! Reads who has access to the local member, and saves that in the buckets of its schedules (ADR
 //! 35).
 
-use std::{io, path::Path, time::Duration};
+use std::{collections::BTreeSet, io, path::Path, time::Duration};
 
 use formats::{
     backup::{Job, Manifest, Secrets, access::Rules},
@@ -13,6 +13,7 @@ use super::{
     backlog::data_directory,
     destination::{open, store_failure},
     job, source,
+    standing::{self, Standing},
 };
 use crate::{
     clock,
@@ -55,7 +56,7 @@ pub(crate) fn read_rules(
     Ok(ReadRulesResponse { rules: rules.iter().map(Rules::to_json).collect() })
 }
 
-/// Saves a change that was just made through this host.
+/// Saves a change that was just made through this host, and the marker of a new incarnation.
 pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccessResponse, Failed> {
     let (ledger, mut results) = (Ledger::current(root)?, Vec::new());
     let names = ledger
@@ -64,11 +65,14 @@ pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccess
         .filter_map(|owner| Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok());
     let jobs: Vec<_> = names
         .flat_map(|name| job::load(root, &name))
-        .filter(|(job, _)| job.cluster_id == cluster_id && job.s3.is_some())
+        .filter(|(job, _)| job.history().id == cluster_id && job.s3.is_some())
         .collect();
     for (job, secrets) in &jobs {
         tokio::time::sleep(COMMIT_DELAY).await;
-        results.push(Box::pin(save(root, job, secrets)).await);
+        results.push(match Box::pin(standing::of(root, job, secrets, true)).await {
+            Standing::Superseded(marker) => Err(standing::superseded(job, &marker)),
+            _ => Box::pin(save(root, job, secrets)).await,
+        });
     }
     let schedules = results.into_iter().try_fold(0, |count, result| result.map(|()| count + 1))?;
     Ok(SaveAccessResponse { schedules })
@@ -87,7 +91,7 @@ pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<()
     };
     let rules = of_member(&place).map_err(|error| unknown(format!("cannot be read: {error}")))?;
     let revoked = source::revoked(root, &job.cluster);
-    if rules.revision <= 1 && revoked.is_empty() {
+    if rules.revision <= 1 && revoked.as_ref().is_none_or(BTreeSet::is_empty) {
         return Ok(());
     }
     let local = source::request(job).members.remove(job.node.as_str()).unwrap_or_default();
@@ -96,7 +100,7 @@ pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<()
     }
     let draft = Manifest {
         client_name: job.client_name.clone(),
-        revoked: Some(revoked),
+        revoked,
         ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, job.node.as_str(), clock::now_ms())
     };
     let Some(bucket) = open(job, secrets.writing.as_ref()).await.map_err(store_failure)? else {

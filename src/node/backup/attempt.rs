@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::failure::Failed;
+
 /// The time limit of a backup, before the allowance for its size.
 pub(super) const BASE: Duration = Duration::from_mins(2);
 
@@ -15,4 +17,16 @@ pub(super) struct Done {
     pub(super) content: String,
     /// Problems that did not prevent the backup.
     pub(super) warnings: Vec<String>,
+}
+
+pub(super) fn with_hint(failed: &Failed) -> String {
+    format!("{failed}. {}", failed.0.hint).trim().to_owned()
+}
+
+/// The warning for a local copy that cannot be written.
+pub(super) fn only_in_bucket(failed: &Failed) -> String {
+    format!(
+        "The local copy was skipped, so the backup is only in the bucket: {}",
+        with_hint(failed)
+    )
 }

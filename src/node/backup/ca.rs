@@ -3,18 +3,19 @@
 use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use formats::backup::{Job, Manifest, Secrets, folder};
+use formats::backup::{Job, Manifest, Secrets};
 use store::Places;
 use tokio::sync::mpsc;
 
 use super::{
-    attempt::{BASE, Done},
+    attempt::{BASE, Done, only_in_bucket},
     claim::{self, Turn},
     destination::{directory, open, store_failure},
     job,
 };
 use crate::{
-    clock, failure::Failed, files::root::Root, pki::ca, proto::failure::Kind, state::ledger::Ledger,
+    clock, ensure::check_mounted, failure::Failed, files::root::Root, pki::ca,
+    proto::failure::Kind, state::ledger::Ledger,
 };
 
 /// Backs up the CA in `ca_directory` as a tar archive. Like a snapshot, the archive is followed by
@@ -41,8 +42,13 @@ pub(super) async fn attempt(
     let sum = digest(&SHA256, packed.expose());
     let content = hex::encode(sum);
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
-    let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let directory = directory(root, job);
+    let folder = job.folder();
+    let mounted = job.directory.as_ref().map_or(Ok(()), |path| check_mounted(root, path));
+    let (directory, warnings) = match mounted {
+        Ok(()) => (directory(root, job), Vec::new()),
+        Err(failed) if bucket.is_some() => (None, vec![only_in_bucket(&failed)]),
+        Err(failed) => return Err(failed),
+    };
     let places = Places { bucket: bucket.as_ref(), folder: &folder, directory: directory.as_ref() };
     let done = |text: String, place: String, is_ours| Done {
         text,
@@ -50,7 +56,7 @@ pub(super) async fn attempt(
         place,
         is_ours,
         content: content.clone(),
-        warnings: Vec::new(),
+        warnings: warnings.clone(),
     };
     let before = job::load_record(root, &job.name);
     let is_saved = before.content == content && before.fingerprint == job.fingerprint();

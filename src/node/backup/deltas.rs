@@ -14,13 +14,15 @@ use store::{Bucket, NewDelta};
 use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 
 use super::{
+    attempt::with_hint,
     backlog,
     chain::{self, Head},
     destination::{open, store_failure},
     job, relay, report,
-    run::{self, with_hint},
+    run::run as take_snapshot,
     source,
     spool::{self, Spooled},
+    standing::{self, Standing},
 };
 use crate::{
     clock,
@@ -47,7 +49,18 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         .deltas
         .ok_or_else(|| format!("backup schedule {name} has no point_in_time_recovery block"))?;
     let mut progress = Progress { format: PROGRESS_FORMAT, ..job::load_progress(&root, &name) };
-    let result = Box::pin(attempt(&root, &job, &secrets, settings, is_forced, &mut progress)).await;
+    let result = match Box::pin(standing::of(&root, &job, &secrets, is_forced)).await {
+        Standing::Skipped(why) => return Ok(format!("{why}\n")),
+        Standing::Failed(failed) => Err(failed),
+        Standing::Superseded(marker) => {
+            let failed = standing::superseded(&job, &marker);
+            report::superseded(&root, &job, &marker, &with_hint(&failed));
+            Err(failed)
+        }
+        Standing::Current | Standing::Unconfirmed(_) => {
+            Box::pin(attempt(&root, &job, &secrets, settings, is_forced, &mut progress)).await
+        }
+    };
     let result = result.map_err(|failed| with_hint(&failed));
     match &result {
         Ok(delta) => {
@@ -137,7 +150,7 @@ async fn start_chain(
     loop {
         let (source, mut spool) = (source::find(root, &source::request(job)).await?, Vec::new());
         // It also fails if only its restore test does.
-        let mut backup = Box::pin(run::run(job.name.as_str(), is_forced));
+        let mut backup = Box::pin(take_snapshot(job.name.as_str(), is_forced));
         let backed_up = tokio::select! {
             result = &mut backup => result,
             stopped = Box::pin(spool::fill(root, job, bucket, &source, &mut spool)) => {

@@ -6,6 +6,7 @@ use formats::{
         delta::{PROGRESS_FORMAT, Progress, progress_file},
         record_file,
     },
+    member,
     name::Name,
 };
 
@@ -16,6 +17,7 @@ use crate::{
         root::Root,
     },
     proto::failure::Kind,
+    state::ledger::Ledger,
 };
 
 /// Loads a schedule's job and secrets.
@@ -30,6 +32,9 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         )
         .hint("Run `etcd-node status` to list the schedules.")
     })?;
+    if job.ca_directory.is_none() {
+        job.use_incarnation(incarnation(root, &job.cluster));
+    }
     let Some(path) = &job.secrets_file else {
         return Ok((job, Secrets::default()));
     };
@@ -46,6 +51,13 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         key.clone_from(&secrets.protected_key);
     }
     Ok((job, secrets))
+}
+
+/// The incarnation of the cluster that this host's member belongs to.
+pub(super) fn incarnation(root: &Root, cluster: &Name) -> u32 {
+    let ledger = Ledger::current(root).ok();
+    let owner = ledger.as_ref().and_then(|ledger| ledger.owners.get(&member::owner(cluster)));
+    member::incarnation(owner.map_or("", |owner| &owner.manifest))
 }
 
 /// Loads the status record that the provider reads.

@@ -25,6 +25,11 @@ fn gauges(job: &Job, record: &Record, progress: &Progress) -> Vec<Gauge> {
             record.failures.into(),
         ),
         gauge(
+            "etcd_backup_superseded",
+            "Whether a later incarnation of the cluster has stopped this host's uploads.",
+            (!record.superseded_by.is_empty()).into(),
+        ),
+        gauge(
             "etcd_backup_timestamp_seconds",
             "Time of the newest backup known to this host.",
             record.verified_ms / 1000,

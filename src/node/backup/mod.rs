@@ -21,6 +21,7 @@ mod send;
 mod snapshot;
 mod source;
 mod spool;
+mod standing;
 mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};

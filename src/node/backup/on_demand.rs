@@ -1,7 +1,7 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{Catalogue, Rehearsed},
+    backup::{Catalogue, History, Rehearsed},
     name::Name,
 };
 use tokio::runtime::Handle;
@@ -65,14 +65,14 @@ pub(crate) async fn list(
     })?;
     let catalogue = catalogue.map_err(store_failure)?;
     let (mut backups, tests) = (catalogue.backups().to_vec(), catalogue.restore_tests());
-    backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
+    backups.retain(|(name, _)| name.history().id == job.history().id);
     let windows = catalogue.windows().into_iter().rev().take(request.limit as usize);
     let windows = windows.map(|window| RecoveryWindow {
         from_s: window.first.at_s,
         to_s: window.last.at_s,
         from_revision: window.first_revision,
         to_revision: window.last.to,
-        cluster_id: window.cluster_id,
+        cluster_id: History::parse(&window.cluster_id).id.to_owned(),
     });
     let latest = backups.iter().take(request.limit as usize);
     let latest = latest.map(|(name, size)| StoredBackup {

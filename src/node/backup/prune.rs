@@ -6,17 +6,17 @@ use std::collections::BTreeSet;
 use formats::backup::{
     BackupName, Catalogue, Job, Listed, Secrets,
     delta::{self, expiry},
-    expired, folder,
+    expired,
 };
 use store::{Bucket, Deleted, Error};
 
 use super::{chain, destination, report};
-use crate::{clock, files::root::Root};
+use crate::{clock, ensure::check_mounted, files::root::Root};
 
 /// Prunes the bucket if this host is responsible for it, regardless of which host took the backup.
 pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<String> {
     let s3 = job.s3.as_ref().filter(|_| job.cleans_bucket)?;
-    let folder = folder(&s3.prefix, &job.cluster);
+    let folder = job.folder();
     let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
     let deleted = async {
         let bucket = Bucket::open(s3, credentials).await?;
@@ -92,6 +92,8 @@ async fn deltas(
 
 /// Prunes the local directory. Blocks.
 pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
+    // The backup reports it.
+    check_mounted(root, job.directory.as_ref()?).ok()?;
     let directory = destination::directory(root, job)?;
     let deleted = directory.list().and_then(|files| {
         let paths = expired_paths(job, &files);

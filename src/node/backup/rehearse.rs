@@ -15,12 +15,12 @@ use std::{
 use formats::{
     backup::{
         BackupName, Catalogue, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets,
-        delta::Recovery, exceeds_quota, folder, revision_flags,
+        delta::Recovery, exceeds_quota, revision_flags,
     },
     name::Name,
     timestamp::rfc3339,
 };
-use store::{Bucket, Checked, Kms, KmsCiphertext, Opened};
+use store::{Bucket, Checked, KmsCiphertext, KmsClients, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
@@ -93,11 +93,16 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     let bucket = open(job, credentials).await.map_err(store_failure)?;
     let bucket =
         bucket.ok_or_else(|| Failed::invalid("rehearsal", "a restore test requires a bucket"))?;
-    let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let name = Catalogue::new(bucket.list(&folder).await.map_err(store_failure)?, None)
-        .newest(&job.cluster_id, job.name.as_str())
-        .cloned()
-        .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup to test"))?;
+    let folder = job.folder();
+    let catalogue = Catalogue::new(bucket.list(&folder).await.map_err(store_failure)?, None);
+    let name = match catalogue.newest(&job.cluster_id, job.name.as_str()) {
+        Some(name) => name.clone(),
+        None if job.history().incarnation > 1 => {
+            let text = "the restore test was postponed until the first backup after the recovery";
+            return Ok(Outcome::Postponed(text.to_owned()));
+        }
+        None => return Err(Failed::new(Kind::NotFound, "rehearsal", "there is no backup to test")),
+    };
     let found =
         Box::pin(restore(root, job, secrets, (&bucket, &folder, &name), binaries.as_deref(), None))
             .await;
@@ -140,7 +145,7 @@ async fn restore(
     let test = RestoreTest { root, job, place: &place, manifest: &manifest };
     let result = async {
         prepared?;
-        let identity = identity(job, secrets, &manifest).await?;
+        let identity = identity(job, secrets, &KmsClients::default(), &manifest).await?;
         let path = format!("{folder}{}", name.snapshot());
         test.fetch(bucket, &path, identity).await?;
         match (binaries, recovery) {
@@ -187,12 +192,17 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
 }
 
 /// The age private key that decrypts the backup.
-async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<Secret, Failed> {
+async fn identity(
+    job: &Job,
+    secrets: &Secrets,
+    clients: &KmsClients,
+    manifest: &Manifest,
+) -> Result<Secret, Failed> {
     let identity = match (&manifest.sealed, &job.encryption) {
         (Sealed::Kms { key_id, identity, context }, Encryption::Kms(kms)) => {
             let credentials = secrets.decrypting(kms);
             let guarded = KmsCiphertext { key_id: key_id.clone(), secret: identity.clone() };
-            let kms = Kms::open(kms, credentials).await.map_err(store_failure)?;
+            let kms = clients.get(kms, credentials).await.map_err(store_failure)?;
             Some(kms.reveal(&guarded, context).await.map_err(store_failure)?)
         }
         (Sealed::Passphrase { identity }, Encryption::Passphrase(_)) => {

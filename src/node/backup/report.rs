@@ -60,11 +60,23 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
             warnings: done.warnings.clone(),
             failures: 0,
             error: String::new(),
+            superseded_by: String::new(),
             ..before
         },
         Err(why) => Record { failures: before.failures + 1, error: why.to_owned(), ..before },
     };
     write(root, job, record);
+}
+
+/// Records that the marker at this location has stopped the uploads.
+pub(super) fn superseded(root: &Root, job: &Job, marker: &str, why: &str) {
+    let before = job::load_record(root, &job.name);
+    let (superseded_by, error) = (marker.to_owned(), why.to_owned());
+    write(
+        root,
+        job,
+        Record { superseded_by, error, failures: before.failures.saturating_add(1), ..before },
+    );
 }
 
 /// Records the result of a restore test.

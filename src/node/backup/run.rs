@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use formats::{
-    backup::{BackupName, Job, Manifest, Secrets, folder},
+    backup::{BackupName, Job, Manifest, Secrets},
     name::Name,
 };
 use store::{Bucket, Places, Written};
@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::{
     access,
-    attempt::{BASE, Done},
+    attempt::{BASE, Done, only_in_bucket, with_hint},
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
@@ -20,9 +20,11 @@ use super::{
     report,
     snapshot::{self, BUFFERED_CHUNKS},
     source::{self, Source},
+    standing::{self, Standing},
 };
 use crate::{
     clock, disk_space,
+    ensure::check_mounted,
     failure::Failed,
     files::root::Root,
     progress::Tracker,
@@ -44,21 +46,27 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
     rehearse::clean_up(&root, &name);
     let is_changed = job::is_changed(&root, &job);
-    // Prune first, because the backup may need the space.
-    let prune_warning = prune::directory(&root, &job);
-    let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
-    let (text, is_ours) = match &mut result {
+    let unconfirmed = match Box::pin(standing::of(&root, &job, &secrets, is_forced)).await {
+        Standing::Current => Ok(None),
+        Standing::Unconfirmed(why) => Ok(Some(why)),
+        Standing::Failed(failed) => Err(failed),
+        // It is not recorded, so the newest backup still becomes overdue if no host takes one.
+        Standing::Skipped(why) => {
+            report::log(&root, &name, &why);
+            return Ok(format!("{why}\n"));
+        }
+        Standing::Superseded(marker) => {
+            return Err(Box::pin(keep_local_copy(&root, &job, &secrets, &marker)).await);
+        }
+    };
+    let result = match unconfirmed {
+        Ok(unconfirmed) => {
+            Box::pin(back_up_and_prune(&root, &job, &secrets, is_forced, unconfirmed)).await
+        }
+        Err(failed) => Err(failed),
+    };
+    let (text, is_ours) = match &result {
         Ok(done) => {
-            done.warnings.extend(prune_warning);
-            // A host whose member is down leaves this to the others.
-            if let Err(failed) = Box::pin(access::save(&root, &job, &secrets)).await {
-                report::log(
-                    &root,
-                    &name,
-                    &format!("the users, roles and revocations were not saved: {failed}"),
-                );
-            }
-            done.warnings.extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
             for warning in &done.warnings {
                 report::log(&root, &name, warning);
             }
@@ -83,6 +91,45 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         Some(Err(why)) => Err(why),
         None => Ok(format!("{text}\n")),
     }
+}
+
+/// `unconfirmed` is why the bucket must not be pruned. A local directory holds only this host's
+/// backups, and must not fill up meanwhile.
+async fn back_up_and_prune(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    is_forced: bool,
+    unconfirmed: Option<String>,
+) -> Result<Done, Failed> {
+    // Prune first, because the backup may need the space.
+    let prune_warning = prune::directory(root, job);
+    let mut done = Box::pin(attempt(root, job, secrets, is_forced)).await?;
+    done.warnings.extend(prune_warning);
+    if let Err(failed) = Box::pin(access::save(root, job, secrets)).await {
+        let text = format!("the users, roles and revocations were not saved: {failed}");
+        report::log(root, &job.name, &text);
+    }
+    done.warnings.extend(match unconfirmed.filter(|_| job.cleans_bucket) {
+        Some(why) => Some(format!("Expired backups were not deleted: {why}.")),
+        None => Box::pin(prune::bucket(root, job, secrets)).await,
+    });
+    Ok(done)
+}
+
+/// All that a superseded cluster still does. It calls no URL, because those belong to its
+/// successor. Returns the failure.
+async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str) -> String {
+    let mut failed = standing::superseded(job, marker);
+    if job.directory.is_some() {
+        prune::directory(root, job);
+        let copy = Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true)).await;
+        failed = with_local_copy(failed, copy.ok().map(|done| done.place).as_deref());
+    }
+    let text = with_hint(&failed);
+    report::superseded(root, job, marker, &text);
+    report::log(root, &job.name, &text);
+    text
 }
 
 /// Runs a restore test if the keys or credentials changed, the previous test failed, or the test's
@@ -111,7 +158,14 @@ pub async fn rehearse(name: &str) -> Result<String, String> {
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
     let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
-    let summary = rehearse_now(&root, &job, &secrets).await?;
+    let summary = match Box::pin(standing::of(&root, &job, &secrets, false)).await {
+        Standing::Skipped(why) => why,
+        Standing::Failed(failed) => format!("the restore test was postponed: {failed}"),
+        Standing::Superseded(marker) => {
+            return Err(with_hint(&standing::superseded(&job, &marker)));
+        }
+        Standing::Current | Standing::Unconfirmed(_) => rehearse_now(&root, &job, &secrets).await?,
+    };
     Ok(format!("{summary}\n"))
 }
 
@@ -139,10 +193,6 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     summary
 }
 
-pub(super) fn with_hint(failed: &Failed) -> String {
-    format!("{failed}. {}", failed.0.hint).trim().to_owned()
-}
-
 /// Serializes the runs of a schedule on this host.
 async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
     let (root, lock) = (root.clone(), format!("backup/{name}"));
@@ -152,13 +202,14 @@ async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
 
 /// Takes a single backup into a local directory, outside any schedule. Nothing is pruned.
 pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpResponse, Failed> {
-    let job: Job = serde_json::from_str(&request.job).map_err(|error| {
+    let mut job: Job = serde_json::from_str(&request.job).map_err(|error| {
         Failed::invalid("BackUp", format!("the backup job cannot be parsed: {error}"))
     })?;
+    job.use_incarnation(job::incarnation(root, &job.cluster));
     let directory = job.directory.as_deref().unwrap_or_default();
     root.checked_path(directory)?;
     let source = source::find(root, &source::request(&job)).await?;
-    check_free_space(
+    check_directory(
         root,
         &job,
         u64::try_from(source.fact.database_size_bytes).unwrap_or_default(),
@@ -182,22 +233,23 @@ async fn attempt(
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     // The first backup with new settings must fail if a later, larger one would.
     let bucket = bucket.map(|bucket| bucket.always_multipart(job::is_changed(root, job)));
-    let source = source::find(root, &source::request(job)).await?;
+    let source = if is_forced {
+        source::find_even_without_quorum(root, &source::request(job)).await?
+    } else {
+        source::find(root, &source::request(job)).await?
+    };
     let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
     let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
-    let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
+    let folder = job.folder();
     let must_verify_settings = job::must_verify_settings(root, job);
     // The timeline of the deltas depends on the settings, which the copy may lose.
     let configured = job;
     let (mut warnings, mut job) = (Vec::new(), job.clone());
-    if let Err(failed) = check_free_space(root, &job, size) {
+    if let Err(failed) = check_directory(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);
         }
-        warnings.push(format!(
-            "The local copy was skipped, so the backup is only in the bucket: {}",
-            with_hint(&failed)
-        ));
+        warnings.push(only_in_bucket(&failed));
         job.directory = None;
     }
     let job = &job;
@@ -245,7 +297,11 @@ async fn attempt(
         claim::release(bucket, claim).await;
     }
     let written = taken?;
-    if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
+    if !source.fact.linearizable {
+        warnings.push(
+            "The latest backup was taken without quorum, and may lack recent writes.".to_owned(),
+        );
+    } else if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
         && let Err(failed) =
             Box::pin(chain::join(root, configured, bucket, &source, &written.name)).await
     {
@@ -273,12 +329,13 @@ async fn attempt(
     })
 }
 
-/// Fails if a local copy of `size` bytes would leave a member on the same disk too little space for
-/// defragmentation and its WAL.
-fn check_free_space(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
+/// Fails if the directory's disk is not mounted, or if a local copy of `size` bytes would leave a
+/// member on the same disk too little space for defragmentation and its WAL.
+fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
     let Some(directory) = &job.directory else {
         return Ok(());
     };
+    check_mounted(root, directory)?;
     let (needed, free) =
         (2 * size + WAL_RESERVE_BYTES, disk_space::free_bytes(&root.at(directory)));
     if free >= needed {
@@ -318,7 +375,11 @@ async fn take(
     let directory = directory(root, job);
     let places = Places { bucket, folder, directory: directory.as_ref() };
     let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);
-    let keys = source::count_keys(root, &source.query, source.fact.revision).await;
+    let keys = if source.fact.linearizable {
+        source::count_keys(root, &source.query, source.fact.revision).await
+    } else {
+        None
+    };
     let about = source.about(root, job.cluster.as_str(), &job.configuration_file);
     let draft = Manifest {
         client_name: job.client_name.clone(),

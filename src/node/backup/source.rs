@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use formats::{backup::Job, health::MemberHealth, name::Name, revocation};
 use futures::future::join_all;
 
-use super::limits;
+use super::{job, limits};
 use crate::{
     client,
     failure::Failed,
@@ -34,23 +34,26 @@ impl Source {
         cluster: &str,
         configuration_file: &str,
     ) -> SnapshotSource {
+        let cluster = Name::parse(cluster).ok();
         SnapshotSource {
             node: self.node.clone(),
             version: self.fact.version.clone(),
             revision: self.fact.revision,
             size: u64::try_from(self.fact.database_size_bytes).unwrap_or_default(),
-            revoked: Name::parse(cluster)
+            revoked: cluster
                 .iter()
-                .flat_map(|cluster| revoked(root, cluster))
+                .filter_map(|cluster| revoked(root, cluster))
+                .flatten()
                 .collect(),
+            incarnation: cluster.map_or(1, |cluster| job::incarnation(root, &cluster)),
             limits: limits::read(&root.at(configuration_file)).into_iter().collect(),
         }
     }
 }
 
-/// The serial numbers that this host's member rejects.
-pub(super) fn revoked(root: &Root, cluster: &Name) -> BTreeSet<u64> {
-    revocation::parse(&bounded::text(&root.at(&revocation::list_path(cluster))).unwrap_or_default())
+/// The serial numbers that this host's member rejects, if it has a revocation list.
+pub(super) fn revoked(root: &Root, cluster: &Name) -> Option<BTreeSet<u64>> {
+    Some(revocation::parse(&bounded::text(&root.at(&revocation::list_path(cluster)))?))
 }
 
 /// Builds the snapshot request for a backup job.
@@ -118,8 +121,33 @@ pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<S
     })
 }
 
+/// Like [`find`], but without quorum it chooses the member with the latest data, which may be the
+/// last copy.
+pub(super) async fn find_even_without_quorum(
+    root: &Root,
+    request: &ReadSnapshotRequest,
+) -> Result<Source, Failed> {
+    match find(root, request).await {
+        Err(failed) => most_recent(probe_members(root, request).await).ok_or(failed),
+        found => found,
+    }
+}
+
+fn most_recent(sources: Vec<Source>) -> Option<Source> {
+    let lacks_only_quorum =
+        |source: &Source| fault(&EtcdFact { linearizable: true, ..source.fact.clone() }).is_none();
+    sources.into_iter().filter(lacks_only_quorum).max_by_key(|source| source.fact.revision)
+}
+
 fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> {
     sources.sort_by(|one, other| one.node.cmp(&other.node));
+    // After a forced new cluster, the lost members may return and serve their old data.
+    let local = sources.iter().find(|source| source.node == local_node && source.fact.linearizable);
+    let listed: BTreeSet<u64> =
+        local.iter().flat_map(|local| &local.fact.members).map(|member| member.id).collect();
+    sources.retain(|Source { fact, .. }| {
+        listed.is_empty() || !fact.linearizable || listed.contains(&fact.member_id)
+    });
     let (healthy, others): (Vec<_>, Vec<_>) =
         sources.into_iter().partition(|source| fault(&source.fact).is_none());
     let rank = |source: &Source| {
@@ -184,6 +212,25 @@ mod tests {
         assert_eq!(chosen(all(), "a").as_deref(), Ok("b"));
         assert_eq!(chosen(all(), "c").as_deref(), Ok("c"));
         assert_eq!(chosen(vec![source("a", 1, |_| {})], "a").as_deref(), Ok("a"));
+    }
+
+    #[test]
+    fn ignores_members_that_the_local_one_does_not_list() {
+        let members = vec![crate::proto::EtcdMember { id: 1, ..Default::default() }];
+        let forced = source("a", 1, |fact| fact.members.clone_from(&members));
+        let returned = source("b", 2, |fact| fact.leader_id = 3);
+        assert_eq!(chosen(vec![forced, returned], "a").as_deref(), Ok("a"));
+    }
+
+    #[test]
+    fn without_quorum_the_latest_data_is_saved() {
+        let isolated = |node, revision, is_learner| {
+            source(node, 1, |fact| {
+                (fact.linearizable, fact.revision, fact.is_learner) = (false, revision, is_learner);
+            })
+        };
+        let all = vec![isolated("a", 5, false), isolated("b", 7, false), isolated("c", 9, true)];
+        assert_eq!(most_recent(all).map(|source| source.node).as_deref(), Some("b"));
     }
 
     #[test]

@@ -33,7 +33,10 @@ pub(crate) use directory::{
 pub(crate) use file::{DesiredFile, Sharing};
 pub(crate) use label::Written;
 pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
-pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};
+pub(crate) use mount::check_mounted;
+pub(crate) use timer_helper::{
+    CURRENT, describe as describe_timer_helper, version as timer_helper_version,
+};
 pub(crate) use token_key::seal as seal_token_key;
 
 pub(crate) fn ensure(

@@ -6,13 +6,29 @@ use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
 /// Fails if `path` is under an unmounted mount point. The next mount would hide the new directory
 /// and expose older data.
-pub(super) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
+pub(crate) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
     let read = |file| root.read_text(file).unwrap_or_default();
-    let (configured, mounted) = (read("/etc/fstab"), read("/proc/self/mounts"));
-    let mut ancestors = mount_points(&configured)
-        .filter(|point| point.parent().is_some() && Path::new(path).starts_with(point));
-    let Some(point) =
-        ancestors.find(|point| !mount_points(&mounted).any(|mounted| mounted == *point))
+    // In a timer's sandbox, each writable directory is a mount point of its own.
+    let of_host = Some(read("/proc/1/mounts")).filter(|table| !table.is_empty());
+    let (configured, mounted) =
+        (read("/etc/fstab"), of_host.unwrap_or_else(|| read("/proc/self/mounts")));
+    // The kernel lists a mount point with its symlinks resolved.
+    let resolved = |path: &Path| {
+        let path = root.at(&path.to_string_lossy());
+        let existing = path.ancestors().find_map(|above| {
+            Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?))
+        });
+        existing.unwrap_or(path)
+    };
+    let is_mounted = |point: &Path| {
+        let point = resolved(point);
+        mount_points(&mounted).any(|mounted| root.at(&mounted.to_string_lossy()) == point)
+    };
+    let directory = resolved(Path::new(path));
+    let is_above = |point: &Path| {
+        point.is_absolute() && point.parent().is_some() && directory.starts_with(resolved(point))
+    };
+    let Some(point) = mount_points(&configured).find(|point| is_above(point) && !is_mounted(point))
     else {
         return Ok(());
     };
@@ -45,6 +61,18 @@ mod tests {
         assert!(check_mounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
         host.write("/proc/self/mounts", "/dev/c /srv/etcd xfs rw 0 0\n");
         assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_ok());
+    }
+
+    #[test]
+    fn follows_a_symlink_to_the_mount_point() {
+        let host = TestHost::new();
+        host.write("/etc/fstab", "nas:/a /mnt/backups nfs\n");
+        host.write("/var/mnt/backups/file", "");
+        std::os::unix::fs::symlink("var/mnt", host.root().at("/mnt")).expect("a symlink");
+        let paths = ["/mnt/backups/etcd", "/var/mnt/backups/etcd"];
+        assert!(paths.iter().all(|path| check_mounted(host.root(), path).is_err()));
+        host.write("/proc/self/mounts", "nas:/a /var/mnt/backups nfs rw 0 0\n");
+        assert!(paths.iter().all(|path| check_mounted(host.root(), path).is_ok()));
     }
 
     #[test]

@@ -79,15 +79,20 @@ fn is_running(root: &Root) -> bool {
 
 /// Version of the helper that timers use, if there is one.
 pub(crate) fn version(root: &Root) -> Option<String> {
+    describe(root).map(|(version, _)| version)
+}
+
+/// The same, and whether it is another build than this one.
+pub(crate) fn describe(root: &Root) -> Option<(String, bool)> {
     let path = root.at(CURRENT).join(NAME);
     if !path.exists() {
         return None;
     }
     if is_running(root) {
-        return Some(record::VERSION.to_owned());
+        return Some((record::VERSION.to_owned(), false));
     }
     let text = command::run(path.to_str()?, &["--version"]).ok()?;
-    text.split_whitespace().nth(1).map(str::to_owned)
+    Some((text.split_whitespace().nth(1)?.to_owned(), text.trim() != record::VERSION_LINE.trim()))
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ pub(crate) async fn observe(
     let issuers = futures::future::join_all(request.issuers.iter().map(|path| issuer(root, path)));
     let host = task::spawn_blocking({
         let root = root.clone();
-        move || (host::fact(&root), ensure::timer_helper_version(&root).unwrap_or_default())
+        move || (host::fact(&root), ensure::describe_timer_helper(&root).unwrap_or_default())
     });
     let units = task::spawn_blocking({
         let (names, reasons) = (request.units.clone(), request.reasons.clone());
@@ -94,9 +94,9 @@ pub(crate) async fn observe(
     let failing = response.certificates.iter_mut();
     let failing = failing.filter(|fact| !fact.renewal_error.is_empty() && reaches_ca);
     futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
-    let (host, timer_helper_version) = host.map_err(|error| panicked(&error))?;
+    let (host, timer_helper) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);
-    response.timer_helper_version = timer_helper_version;
+    (response.timer_helper_version, response.is_timer_helper_other) = timer_helper;
     (response.units, response.port_conflicts) = units.map_err(|error| panicked(&error))??;
     response.firewall = firewall.await.map_err(|error| panicked(&error))?;
     response.etcd = etcd;

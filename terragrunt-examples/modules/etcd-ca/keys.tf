@@ -2,7 +2,7 @@
 # drops unknown keys. A test compares the lists with the provider's schema.
 locals {
   keys = {
-    "restore"                 = ["from", "kms_endpoint", "s3", "kms_credentials"]
+    "restore"                 = ["from", "root_fingerprint", "kms_endpoint", "kms_region", "s3", "kms_credentials"]
     "restore.s3"              = ["bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "access_key_id"]
     "restore.kms_credentials" = ["access_key_id"]
     "restore_secrets"         = ["s3.secret_access_key", "kms_credentials.secret_access_key"]

@@ -35,10 +35,12 @@ resource "etcd_step_ca" "this" {
   dynamic "restore" {
     for_each = var.restore[*]
     content {
-      from         = restore.value.from
-      kms_endpoint = try(restore.value.kms_endpoint, null)
-      identity     = var.restore_identity
-      passphrase   = var.restore_passphrase
+      from             = restore.value.from
+      root_fingerprint = try(restore.value.root_fingerprint, null)
+      kms_endpoint     = try(restore.value.kms_endpoint, null)
+      kms_region       = try(restore.value.kms_region, null)
+      identity         = var.restore_identity
+      passphrase       = var.restore_passphrase
 
       dynamic "s3" {
         for_each = try(restore.value.s3[*], [])

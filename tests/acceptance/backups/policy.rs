@@ -1,4 +1,4 @@
-//! The guide's policy for one cluster's folders, on a real MinIO.
+//! The guide's policy for one cluster's folders, on a real `MinIO`.
 
 use std::{error::Error, fs, path::Path};
 

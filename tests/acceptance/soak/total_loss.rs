@@ -115,7 +115,12 @@ fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
     ]);
     Run::from(command.output()?).expect_output(".db.age");
     command
-        .args(["--key-file=identity.txt", &format!("--to-revision={revision}"), "--output"])
+        .args([
+            "--key-file=identity.txt",
+            "--disable-auth",
+            &format!("--to-revision={revision}"),
+            "--output",
+        ])
         .arg(&snapshot);
     Run::from(command.output()?).expect_ok();
     let status = shell(
@@ -124,6 +129,15 @@ fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
          etcdutl snapshot status offline.db -w json",
     )?;
     assert_eq!(serde_json::from_str::<Json>(&status)?["revision"], revision);
+    let serve = "systemd-run /opt/bin/etcd --data-dir /root/offline --listen-peer-urls \
+                 http://127.0.0.1:12380 --listen-client-urls http://127.0.0.1:12379 \
+                 --advertise-client-urls http://127.0.0.1:12379";
+    shell(host, serve)?;
+    let read =
+        "/opt/bin/etcdctl --endpoints http://127.0.0.1:12379 get /before/a --print-value-only";
+    until("the keys can be read without a login", || {
+        shell(host, read).is_ok_and(|value| value == "1")
+    })?;
     assert!(fs::metadata(snapshot)?.len() < 1 << 20, "the history is compacted");
     Ok(())
 }
@@ -146,6 +160,8 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
     })?;
     let (revision, old_keys, old_rules) = saved?;
 
+    let state = scene.site.state("etcd_step_ca.main")?;
+    let root_fingerprint = state["root_fingerprint"].as_str().ok_or("a fingerprint")?.to_owned();
     scene.site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
     let (site, new) = (&scene.site, &scene.site.hosts()[3..]);
     if !keeps_state {
@@ -160,6 +176,7 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
             blocks[index].replace("acme-etcd-ca", "acme-etcd").replace("ca-identity", "identity");
         filled(&block, &scene.bucket, &scene.age)
     });
+    let of_ca = of_ca.replace("4f1c…", &root_fingerprint);
     let of_cluster =
         of_cluster.replace("gone_nodes", &format!("to_revision = {revision}\ngone_nodes"));
     site.write(

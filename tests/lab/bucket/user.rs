@@ -1,4 +1,4 @@
-//! Users of a MinIO server that have an IAM policy.
+//! Users of a `MinIO` server that have an IAM policy.
 
 use std::fs;
 
@@ -14,7 +14,7 @@ const USER_SECRET: &str = "secret-of-a-user";
 
 impl Bucket {
     /// Adds a user with only this JSON policy, and returns a client with its access key. Only for
-    /// MinIO, which requires a name of at least three characters.
+    /// `MinIO`, which requires a name of at least three characters.
     pub fn add_user(&self, name: &'static str, policy: &str) -> Result<Client, Error> {
         let installed = program::from_conda_forge(&Home::open()?, MINIO_CLIENT, &["mc"])?;
         let binary = installed.ok_or(Error::Unavailable { package: MINIO_CLIENT })?.join("mc");

@@ -37,6 +37,7 @@ impl World {
 
     /// Gives `key` an empty machine at a new address. Its previous one is destroyed.
     pub(crate) fn assign_new_host(&mut self, key: &NodeKey) {
+        self.note_lost_host(key);
         let node = Node::at(self.next_address());
         self.change_machine(key, node);
         if let Some(previous) = self.hosts.insert(key.clone(), Host::empty(key)) {

@@ -302,6 +302,9 @@ pub(crate) struct World {
     /// What all members of the current cluster store.
     pub(crate) database: Database,
     pub(crate) bucket: cloud::Objects,
+    pub(crate) lost_hosts: Vec<super::backup::others::LostHost>,
+    /// The objects that a lost host or a copy has written.
+    pub(crate) foreign_objects: BTreeSet<String>,
     /// Whether clients write as time passes.
     pub(crate) has_clients: bool,
     /// How long a member takes to shut down.
@@ -404,6 +407,8 @@ impl World {
             is_outage_announced: false,
             database: Database::default(),
             bucket: cloud::Objects::default(),
+            lost_hosts: Vec::new(),
+            foreign_objects: BTreeSet::new(),
             has_clients: true,
             stop_ms: 0,
             destroying: BTreeSet::new(),

@@ -108,6 +108,7 @@ impl Blueprint {
                     "schedule": format!("*:{}", self.backups),
                     "recipients": [bucket::recipient()],
                     "s3": s3(),
+                    "retention": { "node": "1", "days": 1, "keep_last": 2 },
                     "secrets_version": self.backups + 1,
                     "deletion_protection": !self.is_unprotected,
                     "point_in_time_recovery": self.has(Feature::Deltas).then(|| json!({})),

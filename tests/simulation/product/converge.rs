@@ -297,8 +297,13 @@ impl Run {
                 .split([' ', ',', '\n'])
                 .map(|word| word.trim_end_matches('.'))
                 .filter(|word| word.contains(".db.age"));
-            let restore = world.desired.restore.as_mut().expect("a restore");
-            paths.max().unwrap_or_default().clone_into(&mut restore.from);
+            // The user knows the ID of the cluster that was lost.
+            let is_own = |path: &&str| {
+                let snapshot = path.split('@').next().unwrap_or_default();
+                !world.foreign_objects.iter().any(|object| object.ends_with(snapshot))
+            };
+            let from = paths.filter(is_own).max().unwrap_or_default();
+            from.clone_into(&mut world.desired.restore.as_mut().expect("a restore").from);
         } else if let Some(version) = VERSIONS.iter().find(|version| {
             error.contains(&format!("Set version to a 3.{} release", version.minor))
         }) {

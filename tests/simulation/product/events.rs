@@ -59,6 +59,7 @@ impl Run {
             Event::StaleState if self.user.history.is_empty() => return Ok(false),
             Event::StaleState => self.apply_stale_state().await?,
             Event::EmptyState => self.apply_empty_state().await?,
+            Event::ReturnHosts => return Ok(self.return_lost_hosts()),
             Event::LoseContact => self.plan_without_contact().await?,
             _ => {
                 let (mut world, user) = self.parts();
@@ -123,8 +124,9 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         Event::LoseObject => {
             // The names contain a random ID, but sort by time without it.
             let mut objects: Vec<String> = world.bucket.whole.keys().cloned().collect();
-            // Nothing can bring back the only record of a change of access.
-            objects.retain(|path| !path.contains("/access/"));
+            // Nothing can bring back the only record of a change of access. Markers do not sort by
+            // time.
+            objects.retain(|path| !path.contains("/access/") && !path.contains("/incarnations/"));
             objects.sort_by_key(|path| path.rsplit('/').next().map(str::to_owned));
             let age = world.choose(&[0, 1, 2, 3, 4]);
             let lost = objects.iter().rev().nth(age)?;
@@ -205,11 +207,16 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
             world.is_recovering().then_some(())?;
         }
         Event::LoseAllMembers => lose_all_members(world, user)?,
+        Event::RestoreCopy => {
+            let job = world.job(&key("1"), names::CLUSTER).ok()?;
+            world.back_up_a_copy(&job);
+        }
         Event::LoseContact
+        | Event::ReturnHosts
         | Event::KillApply
         | Event::SavePlan
         | Event::StaleState
-        | Event::EmptyState => unreachable!("{event} runs the CLI"),
+        | Event::EmptyState => unreachable!("{event} needs the whole run"),
     }
     Some(())
 }
@@ -263,9 +270,11 @@ fn restore(world: &mut World, user: &mut User) -> Option<()> {
 /// Follows "All hosts are lost" in the guide to disaster recovery.
 fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
     user.restore_target = Some(latest(world)?);
+    let earlier = world.lost_hosts.len();
     for key in members(world) {
         world.assign_new_host(&key);
     }
+    world.lost_hosts[earlier..].iter_mut().for_each(|host| host.has_quorum = true);
     world.member_list.clear();
     world.recovery = Recovery::Requested;
     world.desired.restore = Some(Restore { from: "latest".to_owned(), trigger: None });

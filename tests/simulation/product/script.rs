@@ -69,6 +69,11 @@ named_enum! {
     StaleState = "stale-state",
     /// After the apply, another workspace applies the same configuration, and destroys what it has.
     EmptyState = "empty-state",
+
+    /// The hosts that were replaced return, and run their timers.
+    ReturnHosts = "return-hosts",
+    /// A copy is restored beside the cluster, and backs up to the same folder.
+    RestoreCopy = "restore-copy",
 }
 
 /// An event with the choices that it makes, such as the host.
@@ -128,6 +133,9 @@ impl Script {
             events.extend(random.once_in(2).then(|| applies.deal(random)));
             rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
         }
+        // By now, hosts have been replaced, and the cluster has been recovered.
+        let others = [Event::ReturnHosts, Event::RestoreCopy, Event::Restore];
+        rounds.push(Round { events: others.map(|event| (event, Vec::new())).into(), seed });
         Self {
             version: random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned(),
             latency_seed: seed,

@@ -4,7 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{manifest::Manifest, retention::Listed};
+use super::{
+    history::{History, Lineage},
+    listed::Listed,
+    manifest::Manifest,
+};
 use crate::digest::sha256;
 
 /// The subfolder of a cluster's folder that has the records.
@@ -81,14 +85,16 @@ impl RecordName {
         keys: &str,
     ) -> Option<Self> {
         let revoked = manifest.revoked.as_ref().map_or(0, BTreeSet::len);
-        let digest = short(&format!("{keys} {:?} {}", manifest.revoked, rules.to_json()));
+        let serials = Some(manifest.revoked.clone().unwrap_or_default());
+        let digest = short(&format!("{keys} {serials:?} {}", rules.to_json()));
         let all = Self::all(files, &manifest.client_name);
-        // This host may have missed a revocation.
+        let is_own =
+            |name: &&Self| name.schedule == schedule && name.cluster_id == manifest.cluster_id;
+        // A host with a shorter list may have missed a revocation. One without a list checks none.
         let is_covered = |newest: &Self| {
-            newest.cluster_id == manifest.cluster_id
-                && (newest.digest == digest || newest.revoked > revoked)
+            newest.digest == digest || (manifest.revoked.is_some() && newest.revoked > revoked)
         };
-        (!all.iter().find(|name| name.schedule == schedule).is_some_and(is_covered)).then(|| Self {
+        (!all.iter().find(is_own).is_some_and(is_covered)).then(|| Self {
             schedule: schedule.to_owned(),
             at_s: all
                 .first()
@@ -111,6 +117,36 @@ impl RecordName {
             .into_iter()
             .rev()
             .collect()
+    }
+
+    /// The records that have the current users and roles of a lineage: the newest of each schedule
+    /// in the latest history that has any. `all` is newest first.
+    pub fn with_rules<'a>(all: &'a [Self], lineage: &Lineage) -> Vec<&'a Self> {
+        let latest = lineage.ids().find_map(|id| {
+            let histories = all.iter().map(Self::history).filter(|history| history.id == id);
+            histories.filter(|history| lineage.includes(*history)).max()
+        });
+        let mut schedules = BTreeSet::new();
+        let own = all.iter().filter(|name| Some(name.history()) == latest);
+        own.filter(|name| schedules.insert(&name.schedule)).collect()
+    }
+
+    /// The records that have all revocations between them: of each history, the newest one with the
+    /// longest list.
+    pub fn with_revocations(all: &[Self]) -> Vec<&Self> {
+        let mut longest = BTreeMap::new();
+        for name in all {
+            let best = longest.entry(&name.cluster_id).or_insert(name);
+            if name.revoked > best.revoked {
+                *best = name;
+            }
+        }
+        longest.into_values().collect()
+    }
+
+    /// The history that wrote it.
+    pub fn history(&self) -> History<'_> {
+        History::parse(&self.cluster_id)
     }
 
     fn parse(path: &str) -> Option<Self> {
@@ -162,6 +198,39 @@ mod tests {
             [saves(2, &[]), saves(2, &[]), saves(3, &[]), saves(3, &[7]), saves(3, &[])],
             [Some(5), None, Some(6), Some(7), None]
         );
+    }
+
+    /// Saves one record after another, each of a history and with its revocations.
+    fn saved(records: &[(&str, Option<&[u64]>)]) -> Vec<RecordName> {
+        let mut files = Vec::new();
+        for ((history, revoked), revision) in records.iter().zip(2..) {
+            let revoked = revoked.map(|serials| serials.iter().copied().collect());
+            let manifest = Manifest { revoked, ..Manifest::draft("k8s", history, "1", 1000) };
+            let name = RecordName::next(&files, &manifest, &rules(revision), "k8s", "");
+            files.push(Listed { path: name.expect("a change").path(), size: 1, written_s: 0 });
+        }
+        RecordName::all(&files, "")
+    }
+
+    fn times(names: &[&RecordName]) -> Vec<i64> {
+        names.iter().map(|name| name.at_s).collect()
+    }
+
+    #[test]
+    fn rules_come_from_the_own_history_and_revocations_from_all() {
+        let all =
+            saved(&[("a", Some(&[7])), ("ar2", Some(&[7])), ("a", Some(&[7, 8])), ("d", None)]);
+        assert_eq!(times(&RecordName::with_rules(&all, &Lineage::latest_of("a"))), [2]);
+        let restored = Lineage { ancestors: vec!["a".to_owned()], ..Lineage::latest_of("b") };
+        assert_eq!(times(&RecordName::with_rules(&all, &restored)), [2]);
+        assert_eq!(times(&RecordName::with_revocations(&all)), [3, 2, 4]);
+    }
+
+    #[test]
+    fn rules_are_still_saved_after_revocation_is_disabled() {
+        let all = saved(&[("a", Some(&[7])), ("a", None)]);
+        assert_eq!(times(&RecordName::with_rules(&all, &Lineage::latest_of("a"))), [2]);
+        assert_eq!(times(&RecordName::with_revocations(&all)), [1]);
     }
 
     #[test]

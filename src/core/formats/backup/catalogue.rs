@@ -4,10 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     delta::{Chains, Recovery, RecoveryTarget, Unavailable, Window, select},
+    history::{History, Lineage},
+    listed::Listed,
     name::BackupName,
-    retention::{Listed, Rehearsed, complete, rehearsed},
+    retention::{Rehearsed, complete, rehearsed},
 };
 use crate::timestamp::rfc3339;
+
+/// By how much the clock of a host may be ahead of the store's.
+const MAX_SKEW_S: i64 = 3600;
 
 /// The snapshots and deltas of all clusters that have had one name.
 #[derive(Clone, Debug)]
@@ -19,6 +24,8 @@ pub struct Catalogue {
     backups: Vec<(BackupName, u64)>,
     snapshots: BTreeSet<BackupName>,
     chains: Chains,
+    /// When the store received each snapshot, if it reports that.
+    written_s: BTreeMap<BackupName, i64>,
 }
 
 /// What a restore returns.
@@ -58,7 +65,12 @@ impl Catalogue {
     /// Reads the listings of both folders.
     pub fn new(files: Vec<Listed>, delta_files: Option<Vec<Listed>>) -> Self {
         let backups = complete(&files);
+        let written = |file: &Listed| match BackupName::parse(&file.path)? {
+            (name, false) if file.written_s > 0 => Some((name, file.written_s)),
+            _ => None,
+        };
         Self {
+            written_s: files.iter().filter_map(written).collect(),
             snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
             backups,
             chains: Chains::read(delta_files.as_deref().unwrap_or_default()),
@@ -92,34 +104,146 @@ impl Catalogue {
         self.chains.windows(&self.snapshots)
     }
 
-    /// Chooses among the backups of the cluster `id`. If none leads to the target, exactly one
-    /// other cluster must have it.
-    pub fn choose(&self, id: &str, target: RecoveryTarget) -> Result<Choice, Unavailable> {
-        if let own @ (Ok(_) | Err(Unavailable::Ambiguous(_))) = self.in_cluster(id, target) {
-            return own;
+    /// When the store received a snapshot, in Unix seconds.
+    pub fn written_s(&self, name: &BackupName) -> Option<i64> {
+        self.written_s.get(name).copied()
+    }
+
+    /// Whether a snapshot is dated well after it was written, so that it would stay the latest. The
+    /// reverse is normal in a copied bucket.
+    fn is_postdated(&self, name: &BackupName) -> bool {
+        self.written_s(name).is_some_and(|written_s| name.taken_s > written_s + MAX_SKEW_S)
+    }
+
+    /// When each history started: at its marker or its oldest snapshot, whichever is earlier.
+    fn starts(&self) -> BTreeMap<History<'_>, i64> {
+        let markers = self.files.iter().filter_map(|file| {
+            Some((History::of_marker(&file.path)?, Some(file.written_s).filter(|at_s| *at_s > 0)))
+        });
+        let snapshots = self.snapshots.iter().map(|name| (name.history(), Some(name.taken_s)));
+        let mut starts = BTreeMap::new();
+        for (history, at_s) in markers.chain(snapshots) {
+            let earliest_s = starts.entry(history).or_insert(i64::MAX);
+            *earliest_s = at_s.unwrap_or(i64::MAX).min(*earliest_s);
         }
-        let ids: BTreeSet<&str> =
-            self.snapshots.iter().map(|name| name.cluster_id.as_str()).collect();
-        let mut found = Vec::new();
-        for id in ids {
-            match self.in_cluster(id, target) {
-                ambiguous @ Err(Unavailable::Ambiguous(_)) => return ambiguous,
-                other => found.extend(other),
+        starts
+    }
+
+    /// The highest incarnation of a cluster that has a marker or a snapshot.
+    pub fn incarnation(&self, id: &str) -> u32 {
+        let histories = self.starts().into_keys().filter(|history| history.id == id);
+        histories.map(|history| history.incarnation).max().unwrap_or(1)
+    }
+
+    /// The histories of a lineage, latest first, each with the time at which the next one started.
+    /// What it has from then on was written by a superseded cluster.
+    fn ends(&self, lineage: &Lineage) -> Vec<(History<'_>, i64)> {
+        let (starts, mut histories, mut end_s) = (self.starts(), Vec::new(), i64::MAX);
+        for id in lineage.ids() {
+            let is_own = |history: &History<'_>| history.id == id && lineage.includes(*history);
+            for (history, first_s) in starts.iter().rev().filter(|(history, _)| is_own(history)) {
+                if histories.iter().all(|(listed, _)| listed != history) {
+                    histories.push((*history, end_s));
+                    end_s = end_s.min(*first_s);
+                }
             }
         }
-        found.sort_by_key(|choice| std::cmp::Reverse(choice.at_s()));
-        match found.len() {
-            0 => Err(select(&self.windows(), target).err().unwrap_or(Unavailable::NoWindow)),
-            1 => Ok(found.remove(0)),
-            _ => Err(Unavailable::SeveralClusters(
-                found.iter().map(|choice| choice.source(target)).collect(),
-            )),
+        histories
+    }
+
+    /// Only the snapshots and deltas that lead to the present cluster of a lineage. It has no
+    /// listings.
+    #[must_use]
+    pub fn of(&self, lineage: &Lineage) -> Self {
+        let ends: BTreeMap<History<'_>, i64> = self.ends(lineage).into_iter().collect();
+        self.filtered(|history, at_s| {
+            ends.get(&History::parse(history)).is_some_and(|end_s| at_s < *end_s)
+        })
+    }
+
+    fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {
+        let mut backups = self.backups.clone();
+        backups
+            .retain(|(name, _)| keep(&name.cluster_id, name.taken_s) && !self.is_postdated(name));
+        Self {
+            files: Vec::new(),
+            delta_files: None,
+            snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
+            backups,
+            chains: self.chains.filtered(keep),
+            written_s: BTreeMap::new(),
         }
     }
 
-    fn in_cluster(&self, id: &str, target: RecoveryTarget) -> Result<Choice, Unavailable> {
-        let own = self.snapshots.iter().filter(|name| name.cluster_id == id);
-        self.starting_at(&own.cloned().collect(), target)
+    /// The newest snapshot of any cluster, apart from those that `latest` never selects.
+    pub fn newest_current(&self) -> Option<BackupName> {
+        let newest = |id| self.of(&Lineage::latest_of(id)).snapshots.pop_last();
+        self.ids().into_iter().filter_map(newest).max()
+    }
+
+    fn ids(&self) -> BTreeSet<&str> {
+        self.snapshots.iter().map(|name| name.history().id).collect()
+    }
+
+    /// Chooses among the backups of a lineage. If it has none, as without a state, there must be no
+    /// doubt which other cluster is meant.
+    pub fn choose(&self, lineage: &Lineage, target: RecoveryTarget) -> Result<Choice, Unavailable> {
+        let has_later = |name: &&BackupName| {
+            name.history().id == lineage.id && name.history().incarnation > lineage.incarnation
+        };
+        if let Some(found) = self.snapshots.iter().filter(has_later).map(BackupName::history).max()
+        {
+            let histories = self.starts().into_keys().filter(|history| history.id == lineage.id);
+            let choices = histories.filter_map(|history| {
+                self.filtered(|other, _| History::parse(other) == history).any(target).ok()
+            });
+            return Err(Unavailable::LaterIncarnation {
+                own: lineage.incarnation,
+                found: found.incarnation,
+                sources: sources(choices.collect(), target),
+            });
+        }
+        let own = self.of(lineage);
+        let others = self.ids().into_iter().filter(|id| lineage.ids().all(|own| own != *id));
+        let others: Vec<Self> = others.map(|id| self.of(&Lineage::latest_of(id))).collect();
+        let mut found: Vec<_> = others.iter().filter_map(|other| other.any(target).ok()).collect();
+        if !own.snapshots.is_empty() {
+            let passed_over = self.filtered(|history, _| {
+                let history = History::parse(history);
+                lineage.ids().any(|id| id == history.id) && !lineage.includes(history)
+            });
+            found.extend(passed_over.any(target));
+            return match own.any(target) {
+                Err(Unavailable::NoWindow | Unavailable::Outside(_)) if !found.is_empty() => {
+                    Err(Unavailable::Unrelated(sources(found, target)))
+                }
+                result => result,
+            };
+        }
+        // A cluster that existed at the time may be the intended one even if it has no point there.
+        let is_candidate = |other: &&Self| match target {
+            RecoveryTarget::Time(at_s) => {
+                other.snapshots.first().is_some_and(|first| first.taken_s <= at_s)
+            }
+            _ => !matches!(other.any(target), Err(Unavailable::NoWindow | Unavailable::Outside(_))),
+        };
+        match others.iter().filter(is_candidate).collect::<Vec<_>>()[..] {
+            [only] => only.any(target),
+            _ if found.is_empty() => {
+                Err(select(&self.windows(), target).err().unwrap_or(Unavailable::NoWindow))
+            }
+            ref several => {
+                let source = |other: &&Self| {
+                    other.any(target).or_else(|_| other.any(RecoveryTarget::Latest)).ok()
+                };
+                let choices = several.iter().filter_map(source).collect();
+                Err(Unavailable::SeveralClusters(sources(choices, target)))
+            }
+        }
+    }
+
+    fn any(&self, target: RecoveryTarget) -> Result<Choice, Unavailable> {
+        self.starting_at(&self.snapshots, target)
     }
 
     /// Like [`Self::choose`], from one of these snapshots.
@@ -139,16 +263,35 @@ impl Catalogue {
         Ok(Choice { snapshot, recovery })
     }
 
-    /// When the newest delta of a cluster was saved, if it is later than all that can be restored.
-    pub fn unreachable_delta_s(&self, id: &str) -> Option<i64> {
-        let reached_s =
-            self.in_cluster(id, RecoveryTarget::Latest).map_or(0, |choice| choice.at_s());
-        self.chains.newest_delta_s(id).filter(|at_s| *at_s > reached_s)
+    /// When the newest delta of a history was saved, if it is later than all that can be restored.
+    pub fn unreachable_delta_s(&self, history: &str) -> Option<i64> {
+        let latest = self.filtered(|other, _| other == history).any(RecoveryTarget::Latest);
+        let reached_s = latest.map_or(0, |choice| choice.at_s());
+        self.chains.newest_delta_s(history).filter(|at_s| *at_s > reached_s)
     }
 
-    /// Sentences for a plan: what the store has of the same cluster beyond a choice.
-    pub fn left_out(&self, choice: &Choice) -> Vec<String> {
-        let (id, mut sentences) = (&choice.snapshot.cluster_id, Vec::new());
+    /// Sentences for a plan: whose backup a choice is, and what the store has beyond it.
+    pub fn remarks(&self, lineage: &Lineage, choice: &Choice) -> Vec<String> {
+        let (history, mut sentences) = (choice.snapshot.history(), Vec::new());
+        let time = |at_s: i64| rfc3339(at_s.saturating_mul(1000));
+        let current = self.of(&Lineage::latest_of(history.id));
+        if !lineage.id.is_empty() && history.id != lineage.id {
+            let is_ancestor = lineage.ids().any(|id| id == history.id);
+            let relation =
+                if is_ancestor { "descends from" } else { "is not known to descend from" };
+            sentences.push(format!(
+                "The backup is from another cluster, with the ID {}, which this one {relation}.",
+                history.id
+            ));
+        }
+        let latest_incarnation = self.incarnation(history.id);
+        if history.incarnation < latest_incarnation {
+            sentences.push(format!(
+                "It is from incarnation {} of that cluster, which incarnation \
+                 {latest_incarnation} has superseded.",
+                history.incarnation
+            ));
+        }
         if self.delta_files.is_none() {
             sentences.push(
                 "No deltas are replayed, because the credentials may not list them. That matters \
@@ -156,93 +299,53 @@ impl Catalogue {
                     .to_owned(),
             );
         }
-        if let Ok(latest) = self.in_cluster(id, RecoveryTarget::Latest)
-            && latest.name() != choice.name()
-            && latest.at_s() >= choice.at_s()
-        {
-            sentences.push(format!(
-                "Later writes are not restored, although the latest recovery point, of {}, has \
-                 them: from = \"{}\".",
-                rfc3339(latest.at_s() * 1000),
-                latest.source(RecoveryTarget::Latest)
-            ));
+        let is_later =
+            |other: &Choice| other.name() != choice.name() && other.at_s() >= choice.at_s();
+        let from = |other: &Choice| {
+            format!("{}: from = \"{}\"", time(other.at_s()), other.source(RecoveryTarget::Latest))
+        };
+        if let Some(latest) = current.any(RecoveryTarget::Latest).ok().filter(is_later) {
+            // After a restore, the latest point lacks the writes that followed this one.
+            let end = self.starting_at(&[choice.snapshot.clone()].into(), RecoveryTarget::Latest);
+            let end = end.ok().filter(|end| is_later(end) && end.at_s() < latest.at_s());
+            sentences.push("Later writes are not restored.".to_owned());
+            sentences.extend(end.map(|end| format!("Its deltas continue until {}.", from(&end))));
+            sentences.push(format!("The latest recovery point is that of {}.", from(&latest)));
         }
-        sentences.extend(self.unreachable_delta_s(id).map(|at_s| {
+        sentences.extend(current.unreachable_delta_s(&choice.snapshot.cluster_id).map(|at_s| {
             format!(
                 "Deltas were saved until {}, but no unbroken chain leads to them from this \
                  snapshot.",
-                rfc3339(at_s * 1000)
+                time(at_s)
             )
+        }));
+        let is_skipped =
+            |name: &&BackupName| name.history().id == history.id && self.is_postdated(name);
+        sentences.extend(self.snapshots.iter().rfind(is_skipped).map(|name| {
+            format!(
+                "{} never counts as the latest, because it is dated more than an hour after the \
+                 store received it.",
+                name.snapshot()
+            )
+        }));
+        let unrelated = self
+            .ids()
+            .into_iter()
+            .filter(|id| *id != history.id && lineage.ids().all(|own| own != *id));
+        let latest = |id| self.of(&Lineage::latest_of(id)).any(RecoveryTarget::Latest).ok();
+        let unrelated = unrelated.filter_map(latest).max_by_key(Choice::at_s);
+        sentences.extend(unrelated.map(|other| {
+            format!("Another cluster with this name has backups until {}.", from(&other))
         }));
         sentences
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::backup::delta::{Entry, Kind, Timeline};
-
-    fn name(id: &str, taken_s: i64) -> BackupName {
-        BackupName { taken_s, cluster_id: id.to_owned(), schedule: "k8s".to_owned() }
-    }
-
-    /// Each cluster has a snapshot at its second, and a delta 10 and 20 seconds later. It writes
-    /// one revision per second.
-    fn catalogue(clusters: &[(&str, i64)]) -> Catalogue {
-        let listed = |path| Listed { path, size: 1, written_s: 0 };
-        let (mut files, mut deltas) = (Vec::new(), Vec::new());
-        for &(id, start) in clusters {
-            files.extend([name(id, start).snapshot(), name(id, start).manifest()].map(listed));
-            for (kind, from, to) in
-                [(Kind::Base, 0, 0), (Kind::Delta, 0, 10), (Kind::Delta, 10, 20)]
-            {
-                let timeline = Timeline { membership: id.to_owned(), epoch: 0 };
-                let entry =
-                    Entry { at_s: start + to, kind, timeline, from: start + from, to: start + to };
-                deltas.push(listed(format!("{id}-k8s/{}", entry.path())));
-            }
-        }
-        Catalogue::new(files, Some(deltas))
-    }
-
-    #[test]
-    fn latest_never_selects_another_cluster_with_the_same_name() {
-        let both = catalogue(&[("a", 100), ("b", 200)]);
-        assert_eq!(
-            both.choose("a", RecoveryTarget::Latest).map(|choice| choice.snapshot),
-            Ok(name("a", 100))
-        );
-        let sources = [name("b", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
-        assert_eq!(
-            both.choose("c", RecoveryTarget::Latest),
-            Err(Unavailable::SeveralClusters(sources.into()))
-        );
-        assert!(catalogue(&[("a", 100)]).choose("c", RecoveryTarget::Latest).is_ok());
-        assert!(catalogue(&[]).choose("c", RecoveryTarget::Latest).is_err());
-    }
-
-    #[test]
-    fn a_time_before_a_cluster_is_found_in_the_one_before_it() {
-        let both = catalogue(&[("a", 100), ("b", 200)]);
-        assert_eq!(
-            both.choose("b", RecoveryTarget::Time(115)).map(|choice| choice.name()),
-            Ok(name("a", 100).snapshot() + "@110")
-        );
-        assert!(matches!(
-            both.choose("b", RecoveryTarget::Time(150)),
-            Err(Unavailable::Outside(_))
-        ));
-    }
-
-    #[test]
-    fn a_bare_snapshot_names_the_point_that_it_leaves_out() {
-        let one = catalogue(&[("a", 100)]);
-        let left_out = one.left_out(&Choice { snapshot: name("a", 100), recovery: None });
-        assert!(left_out[0].ends_with(".db.age@latest\"."), "{left_out:?}");
-        assert_eq!(
-            one.left_out(&one.choose("a", RecoveryTarget::Latest).expect("a point")),
-            [""; 0]
-        );
-    }
+/// The values of `restore.from` that select these choices, newest first.
+fn sources(mut choices: Vec<Choice>, target: RecoveryTarget) -> Vec<String> {
+    choices.sort_by_key(|choice| std::cmp::Reverse(choice.at_s()));
+    choices.iter().map(|choice| choice.source(target)).collect()
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,7 +5,7 @@ use time::{
     PrimitiveDateTime, format_description::StaticFormatDescription, macros::format_description,
 };
 
-use super::retention::Listed;
+use super::listed::Listed;
 
 const LOCAL_TIME: StaticFormatDescription =
     format_description!("[year]-[month]-[day]_[hour]-[minute]-[second]");

@@ -4,7 +4,7 @@ use std::{fmt, ops::Not};
 
 use serde::{Deserialize, Serialize};
 
-use super::{compression::Compression, tiers::Tiers};
+use super::{compression::Compression, history::History, name::folder, tiers::Tiers};
 use crate::{
     digest::sha256,
     name::{Name, NodeKey},
@@ -20,7 +20,7 @@ pub struct Job {
     /// Name of the schedule.
     pub name: Name,
     pub cluster: Name,
-    /// The cluster's UID.
+    /// The cluster's UID in the file, and its [`History`] after [`Self::use_incarnation`].
     pub cluster_id: String,
     /// The name that the cluster's members require in client certificates.
     pub client_name: String,
@@ -64,6 +64,22 @@ pub struct Job {
 }
 
 impl Job {
+    /// Writes to the history of an incarnation. It comes from the member's manifest, so that the
+    /// job file stays as it is, and no job can move an old member to a later history.
+    pub fn use_incarnation(&mut self, incarnation: u32) {
+        self.cluster_id = History { incarnation, ..self.history() }.to_string();
+    }
+
+    /// The history that it writes to.
+    pub fn history(&self) -> History<'_> {
+        History::parse(&self.cluster_id)
+    }
+
+    /// The cluster's folder in the bucket.
+    pub fn folder(&self) -> String {
+        folder(self.s3.as_ref().map_or("", |s3| &s3.prefix), &self.cluster)
+    }
+
     /// Sends the requests to the bucket and to KMS through the proxy of the schedule's secrets.
     pub fn use_proxy(&mut self, secrets: &Secrets) {
         if let Some(s3) = &mut self.s3 {
@@ -236,6 +252,16 @@ impl S3 {
 }
 
 impl Kms {
+    /// The ARN of the replica in `region`, if `arn` is that of a multi-Region key. A replica has
+    /// the same key ID, and decrypts the same ciphertexts.
+    pub fn replica(arn: &str, region: &str) -> Option<String> {
+        let ["arn", partition, "kms", _, account, key] = arn.split(':').collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        key.starts_with("key/mrk-").then(|| format!("arn:{partition}:kms:{region}:{account}:{key}"))
+    }
+
     /// A key by ID, ARN or alias. The region is that of the ARN, or else that of the bucket.
     pub fn of(key_id: &str, endpoint: Option<String>, s3: Option<&S3>) -> Self {
         // arn:aws:kms:REGION:ACCOUNT:key/ID

@@ -6,8 +6,10 @@ mod compression;
 pub mod delta;
 pub mod etcd_ansible;
 mod files;
+mod history;
 mod job;
 mod key;
+mod listed;
 mod manifest;
 mod name;
 mod record;
@@ -19,14 +21,16 @@ pub use crate::timestamp::rfc3339 as instant;
 pub use catalogue::{Catalogue, Choice};
 pub use compression::Compression;
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
+pub use history::{Fence, History, Lineage};
 pub use job::{
     Credentials, Deltas, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,
     Retention, S3, Secrets, Tls,
 };
 pub use key::{BackupKey, ObservedKey};
+pub use listed::Listed;
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};
-pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, retained};
+pub use retention::{Owner, Rehearsed, UNFINISHED, complete, expired, retained};
 pub use tiers::Tiers;

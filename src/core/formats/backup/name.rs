@@ -4,6 +4,7 @@ use time::{
     OffsetDateTime, format_description::StaticFormatDescription, macros::format_description,
 };
 
+use super::history::History;
 use crate::name::Name;
 
 /// The subfolder of a cluster's folder in which hosts claim the next backup.
@@ -38,7 +39,7 @@ pub fn folder(prefix: &str, cluster: &Name) -> String {
 pub struct BackupName {
     /// In Unix seconds.
     pub taken_s: i64,
-    /// The cluster's UID.
+    /// The cluster's [`History`].
     pub cluster_id: String,
     /// The schedule that took it.
     pub schedule: String,
@@ -61,6 +62,11 @@ impl BackupName {
             schedule: schedule.to_owned(),
         };
         (name.stem() == stem).then_some((name, is_manifest))
+    }
+
+    /// The cluster's ID and incarnation.
+    pub fn history(&self) -> History<'_> {
+        History::parse(&self.cluster_id)
     }
 
     fn stem(&self) -> String {

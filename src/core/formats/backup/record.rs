@@ -23,6 +23,9 @@ pub struct Record {
     pub failures: u32,
     /// The error of the last failed run.
     pub error: String,
+    /// The location of the marker that has stopped the uploads, if there is one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub superseded_by: String,
     /// When a restore test last succeeded on this host; 0 if never.
     #[serde(default)]
     pub rehearsed_ms: i64,

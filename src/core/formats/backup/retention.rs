@@ -4,23 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     job::Retention,
+    listed::Listed,
     name::{BackupName, CLAIMS},
     tiers::DAY_S,
 };
 
 /// The suffix of a local file that is still being written.
 pub const UNFINISHED: &str = ".part";
-
-/// A file in a cluster's folder.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
-    /// Relative to that folder.
-    pub path: String,
-    /// In bytes.
-    pub size: u64,
-    /// The modification time in Unix seconds, by the store's clock.
-    pub written_s: i64,
-}
 
 /// The complete backups and their sizes, newest first. A backup is complete if it has a manifest,
 /// which is written after the store confirms the snapshot.

@@ -432,6 +432,9 @@ pub struct ObserveResponse {
     /// Absent unless the work that `progress_of` names is running.
     #[prost(message, optional, tag = "48")]
     pub progress: ::core::option::Option<ProgressFact>,
+    /// Whether the helper that timers use is another build than the one that responds.
+    #[prost(bool, tag = "191")]
+    pub is_timer_helper_other: bool,
 }
 /// In revisions for a replay, and otherwise in bytes.
 #[allow(clippy::all)]
@@ -2457,6 +2460,9 @@ pub struct SnapshotSource {
     /// The serial numbers in the revocation list of the host that reads the snapshot.
     #[prost(uint64, repeated, tag = "6")]
     pub revoked: ::prost::alloc::vec::Vec<u64>,
+    /// The cluster's incarnation, according to that host.
+    #[prost(uint32, tag = "7")]
+    pub incarnation: u32,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -29,6 +29,22 @@ impl Database {
         })
     }
 
+    /// Clears the alarms of a snapshot, which concern the members that it was taken from and would
+    /// block all writes. With `disables_auth`, also disables authentication. A snapshot that needs
+    /// neither keeps its bytes.
+    pub fn prepare_for_manual_use(mut self, disables_auth: bool) -> io::Result<()> {
+        let mut changed = Vec::new();
+        if !self.read(b"alarm")?.is_empty() {
+            changed.push((b"alarm".as_slice(), Appender::empty()));
+        }
+        if disables_auth && self.rules()?.is_enabled {
+            let mut settings = self.read(b"auth")?;
+            settings.insert(b"authEnabled".to_vec(), vec![0]);
+            changed.push((b"auth".as_slice(), Appender::of(&mut self, settings)?));
+        }
+        if changed.is_empty() { Ok(()) } else { self.commit(changed).map(drop) }
+    }
+
     /// Puts `rules` into a snapshot, if they [replace](Rules::replace) its own.
     pub fn carry_over(mut self, rules: &Rules) -> io::Result<()> {
         if !rules.replace(&self.rules()?) {

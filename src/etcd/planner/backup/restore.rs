@@ -12,6 +12,11 @@ use super::{
 const KMS_ENDPOINT: &str =
     "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.";
 
+const KMS_REGION: &str = "AWS region of the replica that decrypts a backup whose KMS key is a \
+                          multi-Region key. Default: the region that the backup records. For a \
+                          backup of etcd-ansible, it is the region of the key, by default that of \
+                          the bucket or of the AWS profile.";
+
 /// The block that holds a restore, in every resource.
 pub const RESTORE: AttributeName = AttributeName::new("restore");
 
@@ -53,9 +58,7 @@ pub struct RestoreConfig {
     pub stream_through_controller: Attr<bool>,
     #[tf(optional, description = KMS_ENDPOINT)]
     pub kms_endpoint: Attr<String>,
-    /// AWS region of the KMS key of an etcd-ansible backup. Other backups record their key's
-    /// region. Default: the region of the bucket, or else that of the AWS profile.
-    #[tf(optional)]
+    #[tf(optional, description = KMS_REGION)]
     pub kms_region: Attr<String>,
     /// Restores the last recovery point at or before this time, in RFC 3339 format, such as
     /// `2026-12-21T14:03:00+01:00`. Requires a backup schedule with `point_in_time_recovery`. See
@@ -79,6 +82,12 @@ pub struct CaRestore {
     pub source: RestoreSource,
     #[tf(optional, description = KMS_ENDPOINT)]
     pub kms_endpoint: Attr<String>,
+    #[tf(optional, description = KMS_REGION)]
+    pub kms_region: Attr<String>,
+    /// The CA's `root_fingerprint`. A backup with another root is refused. Set it if the state is
+    /// lost, because otherwise whoever can write to the bucket chooses the root.
+    #[tf(optional)]
+    pub root_fingerprint: Attr<String>,
 }
 
 /// The bucket and the secrets with which a backup is read.
@@ -100,7 +109,13 @@ pub struct RestoreSource {
 
 impl From<CaRestore> for RestoreConfig {
     fn from(ca: CaRestore) -> Self {
-        Self { from: ca.from, source: ca.source, kms_endpoint: ca.kms_endpoint, ..Self::default() }
+        Self {
+            from: ca.from,
+            source: ca.source,
+            kms_endpoint: ca.kms_endpoint,
+            kms_region: ca.kms_region,
+            ..Self::default()
+        }
     }
 }
 

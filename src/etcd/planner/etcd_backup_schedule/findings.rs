@@ -115,7 +115,7 @@ fn backup(
         return None;
     }
     let record = record(desired, host).unwrap_or_default();
-    if record.failures >= FAILURES {
+    if record.failures >= FAILURES || !record.superseded_by.is_empty() {
         return Some(Cause::Drift(format!("backups are failing: {}", record.error)));
     }
     let is_first = desired.nodes.keys().next() == Some(key);

@@ -54,7 +54,10 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         let record = observed.host(key).and_then(|host| record(desired, host));
         record.is_none_or(|record| record.failures > 0)
     };
-    if newest(desired, observed).is_none() {
+    let mut records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
+    if let Some(stopped) = records.find(|record| !record.superseded_by.is_empty()) {
+        format!("uploads have stopped, because {} supersedes the cluster", stopped.superseded_by)
+    } else if newest(desired, observed).is_none() {
         let location = desired.location();
         let mut hosts = desired.nodes.keys().map(|key| observed.host(key));
         // Only the host that took a backup has a record of it.
@@ -154,6 +157,23 @@ mod tests {
                  access denied",
                 "save a recovery point on node 1"
             ]
+        );
+    }
+
+    #[test]
+    fn a_superseding_marker_is_drift_at_once_and_in_the_status() {
+        let superseded = |host: &mut HostFacts| {
+            let (superseded_by, error) =
+                ("s3://acme/k8s/incarnations/ar2".to_owned(), "it is superseded".to_owned());
+            set_record(host, &Record { failures: 1, superseded_by, error, ..Record::default() });
+        };
+        check(
+            |_| {},
+            superseded,
+            &expect![[r#"
+                node 2 (10.0.1.12): backups are failing: it is superseded
+                take a backup on node 2
+                uploads have stopped, because s3://acme/k8s/incarnations/ar2 supersedes the cluster"#]],
         );
     }
 

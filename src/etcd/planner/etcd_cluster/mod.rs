@@ -34,7 +34,7 @@ pub use change::ca_rotation::{Overlap, QuorumExceptions};
 pub use change::former::{Former, FormerPlace};
 pub use change::operation::Operation;
 pub use change::{Change, Desired};
-pub use formats::role::{Role, common_name, may_have};
+pub use formats::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_drain, tolerates_short_drain};
 pub use phases::plan::plan;
@@ -88,6 +88,7 @@ pub use state::inputs::manifest::{Manifest, discard_command};
 pub use state::inputs::origin::{Origin, Pair};
 pub use state::inputs::versions::downgrade_blocks_start;
 pub use state::interrupted_join::{added, notes_before};
+pub use state::lineage::{incarnation, lineage, next_incarnation};
 pub use state::network::reachability::{
     cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
 };

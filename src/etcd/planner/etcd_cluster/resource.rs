@@ -38,6 +38,7 @@ impl OnHosts for Desired {
     const WHAT: &'static str = "cluster";
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
+    const HOLDS_DATA: bool = true;
     type Answers = Answers;
 
     fn name(&self) -> &Name {
@@ -66,15 +67,15 @@ impl OnHosts for Desired {
 
     fn succeeding(mut self, before: &Self) -> Self {
         self.change = Change::between(before, &self);
-        self
+        self.with_lineage_of(before)
     }
 
     fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
         machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
-    fn is_recreated(&self, desired: &Self, known: &Observed) -> bool {
-        total_loss::is_accepted(self, desired, known)
+    fn recreated(&self, desired: &Self, known: &Observed) -> Option<Self> {
+        total_loss::is_accepted(self, desired, known).then(|| desired.clone().with_lineage_of(self))
     }
 
     fn is_split(&self, desired: &Self) -> bool {
@@ -106,6 +107,7 @@ impl OnHosts for Desired {
             }
             settings.change = Change::default();
             settings.adoption = Adoption::default();
+            (settings.incarnation, settings.restored_from) = (1, None);
             settings.id.clear();
             settings.record.clear();
         })

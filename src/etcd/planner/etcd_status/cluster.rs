@@ -14,7 +14,7 @@ use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
-    lifecycle::on_hosts::OnHosts as _,
+    lifecycle::timer_helper::all_drift,
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -101,7 +101,7 @@ impl Cluster {
             .into_iter()
             .map(|(_, kind)| kind)
             .collect();
-        let drift = desired.drift(observed);
+        let drift = all_drift(desired, observed);
         let database_bytes = responding().map(|etcd| etcd.database_size_bytes).max();
         let mut cluster = Self {
             name: desired.name.to_string(),

@@ -10,6 +10,7 @@ use crate::{
     config::{node::Node, shell::quote},
     etcd_backup_schedule, etcd_client_certificate,
     lifecycle::on_hosts::OnHosts,
+    lifecycle::timer_helper::all_drift,
     observation::{facts::HostFacts, observed::Observed},
 };
 
@@ -90,7 +91,7 @@ impl Dependent {
                 Health::Warning
             };
             let this_host = Observed::of([(key.clone(), facts.clone())].into());
-            let sentences = desired.drift(&this_host).into_iter();
+            let sentences = all_drift(desired, &this_host).into_iter();
             drift.extend(sentences.map(|sentence| Symptom::new(health, Cause::Resource, sentence)));
         }
         Self { problems: problems(desired, observed, drift, Cause::Resource), backup: None }

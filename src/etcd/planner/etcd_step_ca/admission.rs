@@ -90,7 +90,8 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
     let own = host.ca.as_ref().map_or("", |ca| ca.root_fingerprint.as_str());
     // A new standby has no keys yet.
     let own = desired.root_fingerprint.as_deref().unwrap_or(own);
-    if owner.is_empty() || trusted == own {
+    // A surviving host trusts the root that the restore brings back.
+    if owner.is_empty() || trusted == own || (own.is_empty() && desired.restore.is_some()) {
         return;
     }
     problems.error(

@@ -2,7 +2,7 @@
 
 use model::Problems;
 
-use super::{checks::View, config::Config, copies};
+use super::{config::Config, copies, desired::View};
 use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.

@@ -3,7 +3,7 @@
 use model::{Problems, Severity};
 
 use super::{
-    admission::admit, change, desired::Desired, machine::check_machines, origin_checks,
+    admission::admit, change, desired::View, machine::check_machines, origin_checks,
     render::file as unit_file, root::other_root, takeover, warnings::warnings,
 };
 use crate::{
@@ -13,9 +13,6 @@ use crate::{
         creation, on_hosts,
     },
 };
-
-/// The input of every decision about a CA.
-pub type View = on_hosts::View<Desired>;
 
 pub(super) const CHECKS: [Check<View>; 18] = [
     row(&[Stage::PlanChange], change::refuse),
@@ -133,7 +130,10 @@ fn forgotten(view: &View, problems: &mut Problems) {
 mod tests {
     use super::*;
     use crate::{
-        etcd_step_ca::fixture::{config, host, observation_of, read},
+        etcd_step_ca::{
+            Desired,
+            fixture::{config, host, observation_of, read},
+        },
         lifecycle::on_hosts::OnHosts as _,
         observation::observed::Observed,
     };

@@ -28,6 +28,9 @@ use super::{
     origin::{Certificates, Origin},
 };
 
+/// The input of every decision about a CA.
+pub type View = crate::lifecycle::on_hosts::View<Desired>;
+
 /// The validated configuration of a CA, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "some names need no explanation")]

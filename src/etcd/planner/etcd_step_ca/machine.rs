@@ -3,7 +3,11 @@
 
 use model::Problems;
 
-use super::{checks::View, copies, desired::Desired, observed::Observed};
+use super::{
+    copies,
+    desired::{Desired, View},
+    observed::Observed,
+};
 use crate::config::{common::Common, node::NodeConfig};
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the

@@ -25,10 +25,10 @@ pub mod sudo;
 mod takeover;
 mod warnings;
 
-pub use checks::View;
 pub use config::Config;
 pub use copies::backup_to_restore;
 pub use desired::Desired;
+pub use desired::View;
 pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};
 pub use origin::{Certificates, Import, Origin, check_period, check_usable};

@@ -2,7 +2,10 @@
 
 use model::{Problem, Problems};
 
-use super::{checks::View, desired::Desired, names, render};
+use super::{
+    desired::{Desired, View},
+    names, render,
+};
 use crate::host::drop_in;
 
 /// One year, which is enough time to move every cluster to another CA.

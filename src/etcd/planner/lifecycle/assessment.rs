@@ -10,6 +10,7 @@ use crate::{
         check::Stage,
         identity::consent_if_rebuilt,
         on_hosts::{OnHosts, View, check_departures, departures, titled},
+        timer_helper,
     },
     name::NodeKey,
 };
@@ -63,6 +64,7 @@ impl<D: OnHosts> Update<D> {
         }
         let place = if D::LEAVES_LAST { outlook.steps.len() } else { 0 };
         outlook.steps.splice(place..place, departures(view));
+        outlook.steps.splice(0..0, timer_helper::step(&view.observed));
 
         let what = titled::<D>(view.desired.name().as_str());
         let are_steps_open = !self.pending.is_empty();

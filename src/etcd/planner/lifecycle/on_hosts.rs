@@ -35,6 +35,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const LEAVES_DEAD_HOSTS: bool = true;
     /// Whether a refresh removes it from the state once it has disappeared from all hosts.
     const MAY_DISAPPEAR: bool = true;
+    /// Whether creating it again would replace its data with nothing. While it is protected, it
+    /// then stays in the state.
+    const HOLDS_DATA: bool = false;
     /// Additional observations that only this resource needs.
     type Answers: Clone + Debug + Default + Send + Sync + 'static;
 
@@ -70,10 +73,10 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Problems::default()
     }
 
-    /// Whether the change to `desired` declares every machine lost, and `known` does not contradict
-    /// that. The resource is then created again under its ID.
-    fn is_recreated(&self, _desired: &Self, _known: &Observed) -> bool {
-        false
+    /// What is created again under its ID, if the change to `desired` declares every machine lost
+    /// and `known` does not contradict that.
+    fn recreated(&self, _desired: &Self, _known: &Observed) -> Option<Self> {
+        None
     }
 
     /// Whether the change to `desired` takes several updates, whose order depends on what the hosts
@@ -218,7 +221,7 @@ pub struct View<D: OnHosts> {
     /// Whether the change stores settings that a deletion needs, which must succeed even if hosts
     /// are unreachable.
     pub stores_settings_only: bool,
-    /// The ID of the resource that this creation replaces.
+    /// The ID of the resource that this creation replaces or adopts.
     pub replaced: Option<String>,
     /// Additional observations that only this resource needs.
     pub answers: D::Answers,

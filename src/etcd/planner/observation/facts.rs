@@ -79,6 +79,9 @@ pub struct HostFacts {
     /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
     #[serde(default)]
     pub timer_helper: Option<bool>,
+    /// Its version, if it is another build than this provider's helper.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub other_timer_helper: String,
     /// Ports on other hosts, as `address:port`, that this host cannot reach, with the reason. Not
     /// stored.
     #[serde(skip)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use host::proto::SaveAccessRequest;
 use model::{Problem, Problems};
-use planner::{etcd_backup_schedule::Cluster, name::NodeKey};
+use planner::name::{Name, NodeKey};
 use runtime::diagnostics::sentence;
 use tokio::time::timeout;
 
@@ -14,10 +14,10 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks one of these hosts after another. The change is in effect already, so a failure is a
 /// warning.
-pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) -> Problems {
+pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &str) -> Problems {
     let mut failure = None;
     for key in keys {
-        let request = SaveAccessRequest { cluster_id: cluster.id.clone() };
+        let request = SaveAccessRequest { cluster_id: id.to_owned() };
         let call = hosts
             .call(key, "SaveAccess", |mut client| async move { client.save_access(request).await });
         match timeout(TIMEOUT, call).await {
@@ -35,10 +35,8 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) 
              next backup succeeds.",
             sentence(&why)
         );
-        let hint = format!(
-            "Run `terraform-provider-etcd backup {}` when the bucket is available.",
-            cluster.name
-        );
+        let hint =
+            format!("Run `terraform-provider-etcd backup {name}` when the bucket is available.");
         Problem::warning("The change of access was not saved in the bucket", detail)
             .with_hint(hint)
             .into()

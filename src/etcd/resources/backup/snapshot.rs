@@ -10,8 +10,8 @@ use host::{
 use model::{Attr, Problems};
 use planner::{
     backup::{
-        BackupName, Compression, Destination, Encryption, Listed, LocalDirectory, Manifest,
-        Storage, folder,
+        BackupName, Compression, Destination, Encryption, History, Listed, LocalDirectory,
+        Manifest, Storage, folder,
     },
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::{Cluster, once},
@@ -247,6 +247,7 @@ async fn receive(
 }
 
 fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
+    let history = History { id: &cluster.id, incarnation: source.incarnation }.to_string();
     Manifest {
         client_name: cluster.client_name.clone(),
         etcd_version: source.version,
@@ -255,6 +256,6 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         size: source.size.min(MAX_BYTES),
         limits: source.limits.into_iter().collect(),
         revoked: Some(source.revoked.into_iter().collect()),
-        ..Manifest::draft(cluster.name.as_str(), &cluster.id, &source.node, now_ms())
+        ..Manifest::draft(cluster.name.as_str(), &history, &source.node, now_ms())
     }
 }

@@ -164,6 +164,12 @@ pub(super) struct RecoverArguments {
     /// A file with the passphrase that decrypts the backups
     #[arg(long, value_name = "FILE")]
     pub(super) passphrase_file: Option<String>,
+    /// Disable etcd's authentication in the snapshot, so that its keys can be read without a login
+    #[arg(long, requires = "output")]
+    pub(super) disable_auth: bool,
+    /// The region of the replica that decrypts, for a multi-Region KMS key
+    #[arg(long, value_name = "REGION")]
+    pub(super) kms_region: Option<String>,
     /// A custom endpoint of the KMS API
     #[arg(long, value_name = "URL")]
     pub(super) kms_endpoint: Option<String>,

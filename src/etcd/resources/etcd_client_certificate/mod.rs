@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
-use model::{Attr, Problems};
+use model::{Attr, Model as _, Problems};
 use planner::{
     etcd_client_certificate::{
         Config, Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
     },
+    etcd_cluster::is_scope,
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -26,6 +27,7 @@ use tf_plugin::provider::Change;
 
 use crate::{
     context::Context,
+    lifecycle::import,
     on_hosts::{Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
     pki::revocation,
 };
@@ -104,6 +106,10 @@ impl Kind for EtcdClientCertificate {
         if stage == Stage::PlanCreation {
             diagnostics.extend(config::check_password(&view.desired, config));
         }
+        if matches!(stage, Stage::PlanCreation | Stage::Creation) && view.replaced.is_none() {
+            view.replaced = inherited_id(view);
+            view.desired.is_changed = view.replaced.is_some();
+        }
         check_joining::<Self>(target, view, diagnostics).await;
     }
 
@@ -144,6 +150,24 @@ impl Kind for EtcdClientCertificate {
     fn after_failed_removal(state: &Config) -> Problems {
         revocation::warn_already_revoked(&state.revoke_on_destroy)
     }
+}
+
+/// The ID of the certificate that the hosts have from before a recovery without the state. Only a
+/// cluster that was restored from another has its client name and a different ID. The creation
+/// adopts that certificate, so that its services keep their files.
+fn inherited_id(view: &View) -> Option<String> {
+    let cluster = &view.desired.cluster;
+    let hosts = view.desired.nodes.keys().filter_map(|key| view.observed.host(key));
+    let inherited = hosts.filter_map(|host| host.owner.as_ref()).find(|owner| {
+        let values = import::recorded(&Config::schema(), &owner.id, &owner.manifest);
+        let handle =
+            values.map(|values| Config::of(&values).cluster.or_default()).unwrap_or_default();
+        let is_scoped = cluster.client_name.split('.').next().is_some_and(is_scope);
+        is_scoped
+            && handle.client_name.known() == Some(&cluster.client_name)
+            && handle.id.known().is_some_and(|id| *id != cluster.id)
+    });
+    inherited.map(|owner| owner.id.clone())
 }
 
 #[async_trait]

@@ -1,9 +1,9 @@
-//! Clusters whose creation failed. They are in no state, so no destroy reaches them, and they would
-//! block the removal of their CA.
+//! Clusters that only a CA's register knows: those of a lost state, and those whose creation
+//! failed, which no destroy reaches and which would block the removal of their CA.
 
 use std::sync::Arc;
 
-use host::proto::Consumer;
+use host::proto::{Consumer, ObserveRequest};
 use model::{Model as _, Path, Problems, json};
 use planner::{
     config::timeouts::Operation,
@@ -14,8 +14,11 @@ use super::{EtcdCluster, certify, observe};
 use crate::{
     context::Context,
     lifecycle::{deletion, import},
-    on_hosts::Target,
-    remote::{hosts::Hosts, session},
+    on_hosts::{Target, observe::PROBE_TIMEOUT},
+    remote::{
+        hosts::{Hosts, observe_hosts},
+        session,
+    },
 };
 
 /// Reconstructs a cluster's configuration and hosts from its registration at the CA.
@@ -38,6 +41,32 @@ pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) ->
     };
     let left = abandoned(&target.hosts, &target.desired, &state).await;
     left.is_some()
+}
+
+/// The hosts of a registered cluster that still have it, or that answer and cannot be inspected.
+/// Those of `successor` are left to the checks of its creation, which has their SSH settings.
+pub(super) async fn survivors(
+    context: &Arc<Context>,
+    consumer: &Consumer,
+    successor: &Desired,
+) -> Vec<String> {
+    let Some((_, Target { hosts, desired, .. })) = registered(context, consumer) else {
+        return Vec::new();
+    };
+    let owner = names::owner(&desired.name);
+    let request =
+        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
+    let (facts, failures) = observe_hosts(&hosts, &owner, PROBE_TIMEOUT, request).await;
+    let observed = Observed::of(facts);
+    let has_it = |key| observed.host(key)?.owner.as_ref().filter(|owner| owner.id == consumer.id);
+    let refuses =
+        |key| failures.iter().any(|error| error.key() == Some(key) && !error.is_unreachable());
+    let is_reused = |host: &str| successor.nodes.values().any(|node| node.host == host);
+    let nodes = desired.nodes.iter();
+    nodes
+        .filter(|(key, node)| has_it(key).is_some() || (refuses(key) && !is_reused(&node.host)))
+        .map(|(_, node)| node.host.clone())
+        .collect()
 }
 
 /// Whether a cluster has moved to another CA without deregistering from this one.

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use host::proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest};
 use model::{Path, Problems};
 use planner::{
-    etcd_cluster::{Desired, KEY_MODE, Registered, Role, admitted, names, subject},
+    etcd_cluster::{Desired, KEY_MODE, Role, admitted, names, subject},
     name::NodeKey,
 };
 use runtime::{diagnostics::sentence, hosts::join_with_grace};
@@ -19,14 +19,15 @@ use crate::{
 /// Timeout for reading a CA's consumer register.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The consumer that holds the cluster's name in its CA's register.
+/// The consumer that holds the cluster's name in its CA's register, and the host that has
+/// reported it.
 ///
 /// # Errors
 /// No host of the CA could answer.
 pub(super) async fn registered(
     ca: &Hosts,
     desired: &Desired,
-) -> Result<Option<Registered>, String> {
+) -> Result<Option<(Consumer, String)>, String> {
     // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same
     // name.
     if desired.issuer.is_external() && !desired.issuer.urls.is_empty() {
@@ -56,11 +57,7 @@ pub(super) async fn registered(
         if fact.present {
             let mut consumers = fact.consumers.into_iter();
             let known = consumers.find(|known| known.name == desired.name.as_str());
-            return Ok(known.map(|known| Registered {
-                nodes: node_keys(&known.record),
-                id: known.id,
-                host: host.clone(),
-            }));
+            return Ok(known.map(|known| (known, host.clone())));
         }
         why = format!("there is no CA in {} on {host}", desired.issuer.directory);
     }
@@ -161,7 +158,7 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
 }
 
 /// Node keys in the record of a cluster.
-fn node_keys(record: &str) -> Vec<String> {
+pub(super) fn node_keys(record: &str) -> Vec<String> {
     let record: serde_json::Value = serde_json::from_str(record).unwrap_or_default();
     // A dynamic value is stored next to its type.
     let nodes = record["nodes"]["value"].as_object().into_iter().flatten();

@@ -23,7 +23,7 @@ use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use model::{Attr, AttributeName, Problems};
 use planner::{
-    etcd_cluster::{Answers, Config, Desired, View, backup_to_restore, names},
+    etcd_cluster::{Answers, Config, Desired, View, backup_to_restore, incarnation, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -64,6 +64,10 @@ impl Kind for EtcdCluster {
 
     fn complete(change: &Change<Config>, planned: &mut Config, archives: &Archives) {
         planned.complete(&change.prior, &change.config, archives);
+    }
+
+    fn expect_recreation(planned: &mut Config) {
+        planned.expect_restore();
     }
 
     fn check(config: &Config, archives: &Archives) -> Problems {
@@ -109,6 +113,7 @@ impl Kind for EtcdCluster {
     }
 
     fn drop_outdated(state: &mut Config) {
+        state.incarnation = Attr::unknown();
         if state::is_outdated(state) {
             state.cluster = Attr::Null;
         }
@@ -118,6 +123,10 @@ impl Kind for EtcdCluster {
     fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
         state::set_derived(state, desired);
         state.certificate_scope = desired.certificate_scope.clone().into();
+        if state.incarnation.is_unknown() {
+            let number = i64::from(incarnation(desired, observed));
+            state.incarnation = Some(number).filter(|number| *number > 1).into();
+        }
         if state.restored_from.is_unknown() {
             let restore = desired.restore.as_ref();
             state.restored_from = restore.map(|_| backup_to_restore(desired, observed)).into();
@@ -172,7 +181,7 @@ impl Kind for EtcdCluster {
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);
-        restore_plan::query(stage, view, config, diagnostics).await;
+        restore_plan::query(&target.hosts, stage, view, config, planned, diagnostics).await;
         let is_forced =
             view.desired.restore.as_ref().is_some_and(|restore| restore.source_member().is_some());
         if view.answers.backup.is_some() && !is_forced {

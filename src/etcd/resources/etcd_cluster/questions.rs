@@ -18,7 +18,7 @@ use planner::{
 use runtime::diagnostics;
 use semver::Version;
 
-use super::{EtcdCluster, certify, observe, peer_probe};
+use super::{EtcdCluster, abandoned, certify, observe, peer_probe};
 use crate::{
     download::{self, Project, Release},
     on_hosts::{Target, check_joining, observe::probe},
@@ -93,7 +93,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 /// unreachable, because the issuer may be a placeholder.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
     let desired = &target.desired;
-    certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
+    let (known, host) = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
         let warning = Problem::warning(
             format!("The CA {} is unreachable", desired.issuer.name),
             format!(
@@ -107,7 +107,14 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Opt
         );
         diagnostics.push(warning.at(Config::ISSUER));
         None
-    })
+    })?;
+    let declares_loss = desired.restore.iter().any(|restore| !restore.lost_nodes.is_empty());
+    let survivors = if declares_loss && known.id != desired.id {
+        Box::pin(abandoned::survivors(target.ca.context(), &known, desired)).await
+    } else {
+        Vec::new()
+    };
+    Some(Registered { nodes: certify::node_keys(&known.record), id: known.id, host, survivors })
 }
 
 /// Queries the members left by an earlier creation, on the ports that it used.

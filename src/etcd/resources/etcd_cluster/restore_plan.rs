@@ -1,23 +1,32 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
+use host::proto::ReadRulesRequest;
 use model::{Problem, Problems};
 use planner::{
     backup::RestoreConfig,
+    config::reports::Reports,
     etcd_cluster::{
         ClusterState, Config, RestoredAccess, View, backup_in_progress, is_restore_pending,
-        scope_of,
+        lineage, names, next_incarnation, scope_of,
     },
     etcd_status::units::size,
-    lifecycle::check::Stage,
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     timestamp::rfc3339,
 };
+use runtime::diagnostics::ToProblem as _;
 
-use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
+use super::restored;
+use crate::{
+    remote::hosts::Hosts,
+    restore::{self, Backup, Subject, point_in_time::is_moving},
+};
 
 pub(super) async fn query(
+    hosts: &Hosts,
     stage: Stage,
     view: &mut View,
     config: &Config,
+    planned: &mut Config,
     diagnostics: &mut Problems,
 ) {
     let Some(restore) = &view.desired.restore else {
@@ -48,8 +57,9 @@ pub(super) async fn query(
         } else {
             Problem::warning(
                 format!("Cluster {name} will be recovered from the data of member {source_member}"),
-                "Writes that this member has not received will be lost, and all other members \
-                 will rejoin with its data. Use this only after a permanent loss of quorum.",
+                "Writes that this member has not received will be lost, and all other members will \
+                 rejoin with its data. Use this only after a permanent loss of quorum. Its backups \
+                 continue as a new incarnation, and retention no longer deletes the earlier ones.",
             )
         };
         diagnostics.push(diagnostic.at(place));
@@ -59,7 +69,8 @@ pub(super) async fn query(
 
     let block = config.restore.or_default();
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
-    let found = match restore::find(&block, Subject::cluster(&view.desired), &chosen).await {
+    let subject = Subject { name, lineage: lineage(&view.desired, &view.observed) };
+    let found = match restore::find(&block, subject, &chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not
         // be stopped for a missing one.
@@ -76,7 +87,8 @@ pub(super) async fn query(
         let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
         view.observed = view.observed.clone().with_revoked(&revoked);
     }
-    let detail = format!("{} {}", describe(view, &found), describe_access(view, &found, !is_new));
+    let detail =
+        format!("{} {}", describe(view, &found, is_new), describe_access(view, &found, !is_new));
     diagnostics.push(
         Problem::warning(
             format!("Cluster {name} will be restored from {}", found.name),
@@ -84,6 +96,25 @@ pub(super) async fn query(
         )
         .at(place),
     );
+    if stage == Stage::PlanChange && view.desired.keeps_rules() {
+        diagnostics.extend(check_rules_are_readable(hosts, view).await);
+    }
+    if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
+        restored::note_lost_rules(hosts.context(), name);
+        // Core plans again before the apply, and compares only attributes.
+        if is_new {
+            let mut steps = view.desired.announce_creation();
+            steps.push(
+                "keep the users and roles of the snapshot, because the saved ones are unusable"
+                    .to_owned(),
+            );
+            planned.common.reports.announce(&Reports::default(), steps);
+        }
+    }
+    if is_new && !view.desired.id.is_empty() {
+        view.desired.incarnation =
+            next_incarnation(&view.desired, &view.observed, found.listed_incarnation);
+    }
     let scope = found.manifest.as_ref().and_then(|manifest| scope_of(&view.desired, manifest));
     if let Some(restore) =
         view.desired.restore.as_mut().filter(|_| is_new || !view.answers.is_backup_moving)
@@ -94,7 +125,31 @@ pub(super) async fn query(
     view.answers.backup = Some((found.name, found.manifest));
 }
 
-fn describe(view: &View, found: &Backup) -> String {
+/// An in-place restore reads the current users and roles, which must fit in one response.
+async fn check_rules_are_readable(hosts: &Hosts, view: &View) -> Problems {
+    let desired = &view.desired;
+    let Some(key) = desired.nodes.keys().find(|key| view.observed.is_healthy(key)) else {
+        return Problems::new();
+    };
+    let request = ReadRulesRequest {
+        data_path: view.observed.located(desired, key).paths(key).data,
+        saved_path: names::restored_rules(&desired.name, key),
+    };
+    let read =
+        hosts.call(key, "ReadRules", |mut client| async move { client.read_rules(request).await });
+    match read.await {
+        Err(error) if !error.is_unreachable() => {
+            let summary = format!(
+                "The users and roles of cluster {} cannot be kept in a restore",
+                desired.name
+            );
+            error.problem(summary).at(Config::RESTORE.member(RestoreConfig::FROM)).into()
+        }
+        _ => Problems::new(),
+    }
+}
+
+fn describe(view: &View, found: &Backup, is_new: bool) -> String {
     let mut detail = found.manifest.as_ref().map_or_else(
         || format!("Its size is {}.", size(found.size())),
         |manifest| {
@@ -115,10 +170,22 @@ fn describe(view: &View, found: &Backup) -> String {
              was unhealthy, which may lack recent writes.",
         );
     }
-    if !found.replay.description.is_empty() {
-        detail = format!("{detail} {}", found.replay.description);
+    let received =
+        found.written_s.map(|at_s| format!("The bucket received it at {}.", rfc3339(at_s * 1000)));
+    for sentence in received.iter().chain(&found.replay.remarks) {
+        detail = format!("{detail} {sentence}");
     }
-
+    if is_new && !view.desired.id.is_empty() {
+        detail.push_str(
+            " Its backups continue as a new incarnation, and retention no longer \
+                         deletes the earlier ones.",
+        );
+    } else if is_new && view.desired.restore.iter().any(|restore| !restore.lost_nodes.is_empty()) {
+        detail.push_str(
+            " Without its state, the lost cluster is not fenced: if its hosts return, they \
+             continue their own backups. Replace the bucket's access key and the ping URL.",
+        );
+    }
     if view.answers.is_backup_moving {
         detail = format!(
             "{detail} If a newer point is saved before the apply, that one is restored. To pin \
@@ -148,5 +215,10 @@ fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
         .error
         .as_ref()
         .map(|why| format!("The record {why}, so changes of access may be missing. "));
-    error.unwrap_or_default() + &access.describe(&view.desired)
+    let newer = found.saved.newer_id.as_ref().filter(|_| !is_in_place).map(|id| {
+        format!(
+            " The cluster with the ID {id} has saved newer users and roles, which are not used."
+        )
+    });
+    error.unwrap_or_default() + &access.describe(&view.desired) + &newer.unwrap_or_default()
 }

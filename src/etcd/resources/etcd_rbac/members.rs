@@ -94,7 +94,8 @@ impl Members {
 
     /// Saves the rules for a recovery on new hosts. Returns warnings.
     pub(super) async fn save(&self) -> Problems {
-        access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster).await
+        access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster.name, &self.cluster.id)
+            .await
     }
 
     /// Checks that every member's host authenticates as root.

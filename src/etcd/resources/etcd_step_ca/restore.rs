@@ -1,10 +1,11 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
-use model::{Problem, Problems};
+use model::Problems;
 use planner::{
-    backup::CaRestore,
+    backup::{CaRestore, Lineage},
     etcd_backup_schedule::ca_subject,
     etcd_step_ca::{Config, Desired, View, backup_to_restore},
+    pki::issuer::Issuer,
     timestamp::rfc3339,
 };
 use runtime::diagnostics::HostError;
@@ -16,22 +17,44 @@ use crate::restore::{self, Backup, Error, Subject};
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
 const MAX_BYTES: usize = 1 << 20;
 
+/// The fingerprint that the restored root must have, if it is known.
+pub(super) fn expected_root(desired: &Desired, config: &Config) -> Option<String> {
+    desired.root_fingerprint.clone().or_else(|| configured_root(config))
+}
+
+/// Also accepts the form that OpenSSL prints.
+fn configured_root(config: &Config) -> Option<String> {
+    let fingerprint = config.restore.or_default().root_fingerprint.cloned()?;
+    Some(fingerprint.trim().replace(':', "").to_ascii_lowercase())
+}
+
 async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
-    let subject = ca_subject(&desired.issuer());
-    let (name, id) = subject.ok_or_else(|| {
+    let fingerprint = expected_root(desired, config);
+    if let Some(configured) = configured_root(config) {
+        if configured.len() != 64 || !configured.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(Error::Config(
+                "restore.root_fingerprint must be a SHA-256 fingerprint of 64 hexadecimal digits"
+                    .to_owned(),
+            ));
+        }
+        if let Some(own) = fingerprint.as_ref().filter(|own| **own != configured) {
+            return Err(Error::Config(format!(
+                "restore.root_fingerprint differs from the root in the state, {own}"
+            )));
+        }
+    }
+    let (name, id) = ca_subject(&Issuer { fingerprint, ..desired.issuer() }).ok_or_else(|| {
         Error::Config("the name of this CA is too long for it to have backups".to_owned())
     })?;
     let from = desired.restore.as_deref().unwrap_or_default();
-    let backup = restore::find(
-        &config.restore.or_default().into(),
-        Subject::named(&name, id.as_deref().unwrap_or_default()),
-        from,
-    )
-    .await?;
+    let subject =
+        Subject { name: &name, lineage: Lineage::latest_of(id.as_deref().unwrap_or_default()) };
+    let backup = restore::find(&config.restore.or_default().into(), subject, from).await?;
     match backup.manifest.as_ref().zip(id) {
-        Some((manifest, id)) if manifest.cluster_id != id => {
-            Err(Error::Config(format!("{} is not a backup of the root in the state", backup.name)))
-        }
+        Some((manifest, id)) if manifest.cluster_id != id => Err(Error::Config(format!(
+            "{} is not a backup of the root in the state or in restore.root_fingerprint",
+            backup.name
+        ))),
         _ => Ok(backup),
     }
 }
@@ -51,12 +74,18 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
                 "No reachable node has its keys.{} Certificates under its root remain valid.",
                 taken.unwrap_or_default()
             );
-            Problem::warning(
-                format!("CA {} will be restored from {}", desired.name, backup.name),
-                detail,
-            )
-            .at(Config::RESTORE.member(CaRestore::FROM))
-            .into()
+            let mut problems = Problems::new();
+            let summary = format!("CA {} will be restored from {}", desired.name, backup.name);
+            let warning =
+                problems.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
+            if expected_root(desired, config).is_none() {
+                warning.hint(
+                    "Nothing verifies that root, so whoever can write to the bucket could have \
+                     chosen it. Set restore.root_fingerprint to what `step certificate \
+                     fingerprint` prints for a client's copy of the root.",
+                );
+            }
+            problems
         }
         Err(error) => error.problem(false).into(),
     }

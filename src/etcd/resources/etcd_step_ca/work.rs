@@ -198,7 +198,8 @@ impl CaWork<'_> {
             owner: self.desired.owner(),
             id: self.desired.id.clone(),
             ca_directory: directory,
-            root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
+            root_fingerprint: restore::expected_root(self.desired, self.job.config)
+                .unwrap_or_default(),
             sealed,
         };
         let placed = self

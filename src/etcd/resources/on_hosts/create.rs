@@ -8,7 +8,7 @@ use planner::{
         check::Stage,
         on_hosts::{OnHosts, View, refuse_survivors},
     },
-    observation::{facts::Fact, observed::Observed},
+    observation::{facts::Fact, generation::Generation, observed::Observed},
 };
 use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
@@ -33,7 +33,7 @@ pub(super) async fn create<K: Kind>(
     change: Change<K::Config>,
 ) -> Outcome<K::Config> {
     // A failed creation stores nothing, so nothing is tainted.
-    try_create::<K>(setup, &change).await.unwrap_or_else(Outcome::absent)
+    try_create::<K>(setup, &change, None).await.unwrap_or_else(Outcome::absent)
 }
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost.
@@ -46,9 +46,7 @@ pub(super) async fn recreate<K: Kind>(
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
-    if !before.is_recreated(&desired, &Observed::load(&change.private).ok()??) {
-        return None;
-    }
+    let desired = before.recreated(&desired, &Observed::load(&change.private).ok()??)?;
     // A host may have returned since the plan.
     let leaving = before.leaving(&desired);
     stored.nodes.entries.retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
@@ -69,7 +67,7 @@ pub(super) async fn recreate<K: Kind>(
         if problems.has_errors() {
             return Err(problems);
         }
-        try_create::<K>(setup, change).await
+        try_create::<K>(setup, change, Some(desired)).await
     };
     Some(Box::pin(recreated).await)
 }
@@ -77,9 +75,11 @@ pub(super) async fn recreate<K: Kind>(
 async fn try_create<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
+    recreated: Option<K::Desired>,
 ) -> Result<Outcome<K::Config>, Problems> {
     let context = ready(setup)?;
-    let target = Target::read::<K>(&context, &change.planned)?;
+    let mut target = Target::read::<K>(&context, &change.planned)?;
+    target.desired = recreated.unwrap_or(target.desired);
     let owner = target.desired.owner();
     // Before locking: find problems that the user must fix, and the order in which to lock the
     // machines.
@@ -136,8 +136,9 @@ async fn create_locked<K: Kind>(
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
         .map_err(start_failed)?;
+    let is_adopted = view.replaced.is_some();
     let desired = if change.is_creation() {
-        view.desired.identified(&view.observed, id)
+        view.desired.identified(&view.observed, view.replaced.clone().unwrap_or(id))
     } else {
         view.desired.clone()
     };
@@ -160,8 +161,12 @@ async fn create_locked<K: Kind>(
             .await;
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
         let number = generation::age(change.prior.common(), &ran.observed).next();
-        generation::record::<K>(target, &change.config, &ran.observed, number).await;
+        generation::record::<K>(hosts, &desired, &change.config, &ran.observed, number).await;
         ran.generation = Some(number);
+    } else if is_adopted && ran.result.is_ok() {
+        // The hosts have counted the updates of the lost state.
+        generation::record::<K>(hosts, &desired, &change.config, &ran.observed, Generation::FIRST)
+            .await;
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {

@@ -1,7 +1,7 @@
 //! The attribute `generation`, and its record on the hosts (ADR 33).
 
 use futures::future::join_all;
-use host::proto::{EnsureRequest, File, Item, ObserveRequest, item};
+use host::proto::{EnsureRequest, File, Item, ObserveRequest, TimerHelper, item};
 use model::{Attr, Model as _, Problems, field::Field as _, json::to_json};
 use planner::{
     backup::{RESTORE, RestoreConfig},
@@ -19,7 +19,10 @@ use super::{
 };
 use crate::{
     lifecycle::identity,
-    remote::{hosts::observe_hosts, requests::ensure},
+    remote::{
+        hosts::{Hosts, observe_hosts},
+        requests::ensure,
+    },
 };
 
 pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
@@ -86,15 +89,15 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
     planned.common_mut().generation = Attr::unknown();
 }
 
-/// Records a completed update on the hosts that have the resource. One host with the record is
-/// enough, so a failure is only logged.
+/// Records a completed update on the hosts that have the resource, and moves their timers to this
+/// helper. One host with the record is enough, so a failure is only logged.
 pub(super) async fn record<K: Kind>(
-    target: &Target<K::Desired>,
+    hosts: &Hosts,
+    desired: &K::Desired,
     config: &K::Config,
     observed: &Observed,
     number: u32,
 ) {
-    let Target { hosts, desired, .. } = target;
     let (owner, id) = (desired.owner(), desired.id());
     let generation = Generation {
         id: id.to_owned(),
@@ -110,11 +113,17 @@ pub(super) async fn record<K: Kind>(
         content: serde_json::to_vec(&generation).expect("plain data serializes to JSON"),
         ..File::default()
     };
-    let items = vec![Item { item: Some(item::Item::File(file)) }];
-    let request = EnsureRequest { owner, id: id.to_owned(), items, ..EnsureRequest::default() };
-    let keys =
-        hosts.keys().filter(|key| observed.host(key).is_some_and(|host| host.owner.is_some()));
-    for result in join_all(keys.map(|key| ensure(hosts, key, request.clone()))).await {
+    let file = Item { item: Some(item::Item::File(file)) };
+    let record = |key| {
+        let host = observed.host(key).filter(|host| host.owner.is_some())?;
+        let mut items = vec![file.clone()];
+        if !host.other_timer_helper.is_empty() {
+            items.push(Item { item: Some(item::Item::TimerHelper(TimerHelper {})) });
+        }
+        let (owner, id) = (owner.clone(), id.to_owned());
+        Some(ensure(hosts, key, EnsureRequest { owner, id, items, ..EnsureRequest::default() }))
+    };
+    for result in join_all(hosts.keys().filter_map(record)).await {
         if let Err(error) = result {
             tracing::warn!(error = error.line(), "a host has not recorded generation {number}");
         }

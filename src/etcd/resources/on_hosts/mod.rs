@@ -13,6 +13,7 @@ mod read;
 mod settings;
 mod steps;
 mod target;
+mod timer_helper;
 mod update;
 
 use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration};
@@ -26,6 +27,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts, View, titled},
+        timer_helper::all_drift,
     },
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
@@ -91,6 +93,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn complete(_change: &Change<Self::Config>, _planned: &mut Self::Config, _archives: &Archives) {
     }
 
+    /// Forgets what an earlier restore has set, because this update creates the resource again.
+    fn expect_recreation(_planned: &mut Self::Config) {}
+
     /// Validation beyond what [`Kind::read`] checks.
     fn check(_values: &Self::Config, _archives: &Archives) -> Problems {
         Problems::new()
@@ -123,8 +128,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Sets the attribute that lists the checksums of the installed archives, if it is unknown.
     fn set_installed(_state: &mut Self::Config, _archives: BTreeMap<String, String>) {}
 
-    /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan
-    /// does not.
+    /// Clears the values that a refresh rewrites, and a plan does not.
     fn drop_outdated(_state: &mut Self::Config) {}
 
     /// Sets the observed attributes other than `drift` and `status`. Those that could not be
@@ -318,7 +322,11 @@ fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
 /// Sets all attributes that follow from an observation.
 fn record_observation<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Observed) {
     K::set_observed(state, desired, observed);
-    report(&mut state.common_mut().reports, &desired.drift(observed), &desired.status(observed));
+    report(
+        &mut state.common_mut().reports,
+        &all_drift(desired, observed),
+        &desired.status(observed),
+    );
 }
 
 /// The state after a run.

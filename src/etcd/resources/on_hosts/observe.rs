@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Timeout for observing hosts during a plan. The result yields diagnostics and is not stored.
-pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Observes the hosts of a planned creation. The planner warns about unreachable hosts, and
 /// anything that the user must fix is an error.

@@ -203,7 +203,12 @@ async fn plan_change<K: Kind>(
         computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
         return Consent::default();
     };
-    if before.as_ref().is_some_and(|before| before.is_recreated(desired, &machines.known)) {
+    let recreated = |desired: &K::Desired| before.as_ref()?.recreated(desired, &machines.known);
+    let recreated = recreated(desired).and_then(|_| {
+        K::expect_recreation(planned);
+        recreated(&K::read(planned, &known_archives(setup), &mut Problems::new()).desired?)
+    });
+    if let Some(desired) = &recreated {
         diagnostics
             .warning(
                 Path::NONE,
@@ -211,8 +216,8 @@ async fn plan_change<K: Kind>(
                     "{}: the previous hosts must stay off",
                     titled::<K::Desired>(desired.name().as_str())
                 ),
-                "One that returns would serve its old data, and its backups would count as the \
-                 latest.",
+                "One that returns would serve its old data to clients. Its later backups do not \
+                 count, and it stops uploading them if its helper is from 0.5.0 or later.",
             )
             .hint(format!(
                 "Erase their disks, or run this on each before it reaches the network:\n  {}",

@@ -1,6 +1,6 @@
 //! Refreshes a resource.
 
-use model::Attr;
+use model::{Attr, Path};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -56,10 +56,23 @@ pub(super) async fn read<K: Kind>(
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }
-    if K::Desired::MAY_DISAPPEAR && view.observed.is_gone() {
-        // An interrupted removal may not have notified related resources, and no object is left to
-        // destroy.
+    let is_kept = K::Desired::HOLDS_DATA && current.state.common().deletion_protection.is_true();
+    let is_gone = K::Desired::MAY_DISAPPEAR && view.observed.is_gone();
+    if is_gone {
+        // An interrupted removal may not have notified related resources, and no destroy follows.
         diagnostics.extend(K::after_removal(&target).await);
+    }
+    if is_gone && !is_kept {
+        if K::Desired::HOLDS_DATA {
+            diagnostics
+                .warning(
+                    Path::NONE,
+                    format!("{what} is no longer on any of its hosts"),
+                    "It is removed from the state. If it is still configured, the next apply \
+                     creates it again, without its data.",
+                )
+                .hint("To get the data back, add a restore block before you apply.");
+        }
         return Outcome::absent(diagnostics);
     }
     let mut values = current.state;

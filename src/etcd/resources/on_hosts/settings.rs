@@ -29,6 +29,14 @@ pub(super) fn with_settings<M: Hosted>(prior: &M, planned: &M) -> M {
     state
 }
 
+/// Whether a plan changes nothing but the settings and the reports.
+pub(super) fn is_unchanged<M: Hosted>(prior: &M, planned: &M) -> bool {
+    let mut state = with_settings(prior, planned);
+    let (common, reported) = (state.common_mut(), planned.common());
+    (common.reports, common.generation) = (reported.reports.clone(), reported.generation.clone());
+    state == *planned
+}
+
 /// Whether a plan changes the settings. If so and the resource is unhealthy, `status` becomes
 /// unknown, which defers a postcondition on it until the settings have been stored.
 pub(super) fn stores_settings<M: Hosted>(prior: &M, planned: &mut M) -> bool {

@@ -11,6 +11,7 @@ use planner::{
         check::Stage,
         identity::refuse_unidentified,
         on_hosts::{OnHosts, PartialUpdate, View},
+        timer_helper::is_only_step,
     },
     name::NodeKey,
     observation::observed::Observed,
@@ -23,14 +24,14 @@ use runtime::{
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Job, Kind, Target,
+    Job, Kind, RunResult, Target,
     create::recreate,
     delete::remove_from_hosts,
     generation,
     machines::Machines,
     observe::unobserved,
-    settings::{Hosted as _, updated, with_settings, without_hosts},
-    stored,
+    settings::{Hosted as _, is_unchanged, updated, with_settings, without_hosts},
+    stored, timer_helper,
 };
 use crate::{
     context::{Context, Setup, known_archives},
@@ -134,7 +135,7 @@ async fn try_update<K: Kind>(
         return Err(unobserved(hosts, &facts, &failures));
     }
     let known = Observed::load(&change.private).ok().flatten();
-    let view = View {
+    let mut view = View {
         before: before.clone(),
         known: known.unwrap_or_default(),
         joining: before.as_ref().map(|before| desired.joining(before)).unwrap_or_default(),
@@ -149,6 +150,16 @@ async fn try_update<K: Kind>(
     refuse_unidentified(&view, unidentified, &mut problems);
     if problems.has_errors() {
         return Err(problems);
+    }
+    timer_helper::repair(&target, &mut view.observed)
+        .await
+        .map_err(|error| error.problem(format!("{what} could not start")))?;
+    if age.missed().is_none() && is_unchanged(&change.prior, &change.planned) && is_only_step(&view)
+    {
+        generation::record::<K>(hosts, desired, &change.config, &view.observed, age.next()).await;
+        let ran =
+            RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
+        return Ok(stored::<K>(change, desired, ran, Problems::new()));
     }
     let mut diagnostics = Problems::new();
     if !K::Desired::LEAVES_LAST {
@@ -197,7 +208,7 @@ async fn try_update<K: Kind>(
         diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
     }
     if change.planned.common().generation.is_unknown() {
-        generation::record::<K>(&target, &change.config, &ran.observed, age.next()).await;
+        generation::record::<K>(hosts, desired, &change.config, &ran.observed, age.next()).await;
         ran.generation = Some(age.next());
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))

@@ -92,7 +92,9 @@ pub(crate) async fn revoke(
     let deliveries = join_all(deliveries).await;
     let reached =
         hosts.keys().zip(&deliveries).filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
-    let unsaved = access::save(hosts, reached.map(|(key, _)| key).collect(), cluster).await;
+    let unsaved =
+        access::save(hosts, reached.map(|(key, _)| key).collect(), &cluster.name, &cluster.id)
+            .await;
     let deliveries = BTreeMap::from_iter(deliveries);
     let mut found = judge(&cluster.name, serial, &deliveries);
     found.extend(unsaved);

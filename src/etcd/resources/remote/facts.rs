@@ -83,6 +83,9 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         }),
         generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),
         timer_helper: Some(!response.timer_helper_version.is_empty()),
+        other_timer_helper: Some(response.timer_helper_version)
+            .filter(|_| response.is_timer_helper_other)
+            .unwrap_or_default(),
         space: response
             .space
             .into_iter()

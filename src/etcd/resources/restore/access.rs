@@ -1,9 +1,7 @@
-//! The newest saved users, roles and revocations of the cluster that a backup is from (ADR 35).
-
-use std::collections::BTreeSet;
+//! The saved users, roles and revocations that a restore brings back (ADR 35).
 
 use planner::backup::{
-    Listed, MANIFEST_FORMAT,
+    History, Lineage, Listed, MANIFEST_FORMAT, Manifest,
     access::{Record, RecordName, Rules},
 };
 use store::Bucket;
@@ -15,48 +13,73 @@ use super::{
 
 const MAX_RECORD_BYTES: u64 = 16 << 20;
 
-/// Reads the newest record of each schedule. `files` is the listing of `folder`.
-pub(super) async fn find(
-    bucket: &Bucket,
-    keys: &Keys<'_>,
-    folder: &str,
-    files: &[Listed],
-    client_name: &str,
-) -> Result<Saved, Error> {
-    let (mut saved, mut schedules) = (Saved::default(), BTreeSet::new());
-    for name in RecordName::all(files, client_name) {
-        if !schedules.insert(name.schedule.clone()) {
-            continue;
+/// Where a cluster's records are.
+pub(super) struct Records<'a> {
+    pub(super) bucket: &'a Bucket,
+    pub(super) keys: &'a Keys<'a>,
+    pub(super) folder: &'a str,
+}
+
+impl Records<'_> {
+    /// Takes the users and roles from the restored cluster's own history, or else from the cluster
+    /// of the `backup`, and the revocations from every history. `files` is the folder's listing.
+    pub(super) async fn find(
+        &self,
+        files: &[Listed],
+        lineage: &Lineage,
+        backup: &Manifest,
+    ) -> Result<Saved, Error> {
+        let (all, mut saved) = (RecordName::all(files, &backup.client_name), Saved::default());
+        let mut current = RecordName::with_rules(&all, lineage);
+        if current.is_empty() {
+            let source = Lineage::latest_of(History::parse(&backup.cluster_id).id);
+            current = RecordName::with_rules(&all, &source);
         }
-        let path = name.path();
-        let text = match bucket.read(&format!("{folder}{path}"), MAX_RECORD_BYTES).await {
+        let own_id = current.first().map(|name| name.history().id);
+        let newest_id = all.first().map(|name| name.history().id);
+        saved.newer_id = newest_id.filter(|id| Some(*id) != own_id).map(str::to_owned);
+        let mut others = RecordName::with_revocations(&all);
+        others.retain(|name| !current.contains(name));
+        for name in current.iter().chain(&others) {
+            let path = name.path();
+            let record = match self.read(&path).await? {
+                Ok(record) => record,
+                Err(why) => {
+                    saved.error = Some(format!("{path} {why}"));
+                    continue;
+                }
+            };
+            saved.revoked.get_or_insert_default().extend(record.manifest.revoked.iter().flatten());
+            if saved.rules.is_none() && current.contains(name) {
+                match Box::pin(self.open(&record, &path)).await {
+                    Ok(rules) => saved.rules = Some((rules, record.manifest.taken_ms)),
+                    Err(error) => {
+                        saved.error = Some(format!("{path} cannot be decrypted: {error}"));
+                    }
+                }
+            }
+        }
+        Ok(saved)
+    }
+
+    /// The inner error is why this record is unusable. The outer one may be temporary.
+    async fn read(&self, path: &str) -> Result<Result<Record, String>, Error> {
+        let text = match self.bucket.read(&format!("{}{path}", self.folder), MAX_RECORD_BYTES).await
+        {
             Err(error) if !matches!(error.kind, store::Kind::Unreachable | store::Kind::Busy) => {
-                saved.error = Some(format!("{path} cannot be read: {error}"));
-                continue;
+                return Ok(Err(format!("cannot be read: {error}")));
             }
             read => read?,
         };
-        let record = serde_json::from_slice::<Record>(&text)
-            .ok()
-            .filter(|record| record.manifest.format <= MANIFEST_FORMAT);
-        let Some(record) = record else {
-            saved.error = Some(format!("{path} cannot be parsed"));
-            continue;
-        };
-        saved.revoked.get_or_insert_default().extend(record.manifest.revoked.iter().flatten());
-        if saved.rules.is_none() {
-            match Box::pin(open(keys, &record, &path)).await {
-                Ok(rules) => saved.rules = Some((rules, record.manifest.taken_ms)),
-                Err(error) => saved.error = Some(format!("{path} cannot be decrypted: {error}")),
-            }
-        }
+        let record = serde_json::from_slice::<Record>(&text).ok();
+        let record = record.filter(|record| record.manifest.format <= MANIFEST_FORMAT);
+        Ok(record.ok_or_else(|| "cannot be parsed".to_owned()))
     }
-    Ok(saved)
-}
 
-async fn open(keys: &Keys<'_>, record: &Record, path: &str) -> Result<Rules, Error> {
-    match keys.key(path, Some(&record.manifest.sealed)).await? {
-        Key::Identity(identity) => Ok(store::open_rules(record, identity).await?),
-        _ => Err(Error::NoIdentity(path.to_owned())),
+    async fn open(&self, record: &Record, path: &str) -> Result<Rules, Error> {
+        match self.keys.key(path, Some(&record.manifest.sealed)).await? {
+            Key::Identity(identity) => Ok(store::open_rules(record, identity).await?),
+            _ => Err(Error::NoIdentity(path.to_owned())),
+        }
     }
 }

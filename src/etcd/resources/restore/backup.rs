@@ -61,6 +61,10 @@ pub(crate) struct Backup {
     pub(crate) offline_sha256: Option<String>,
     pub(crate) replay: Replay,
     pub(crate) saved: Saved,
+    /// When the bucket received it, in Unix seconds.
+    pub(crate) written_s: Option<i64>,
+    /// The highest incarnation of the restored cluster in the bucket.
+    pub(crate) listed_incarnation: u32,
 }
 
 /// The newest saved users, roles and revocations of the cluster.
@@ -72,6 +76,15 @@ pub(crate) struct Saved {
     pub(crate) rules: Option<(Rules, i64)>,
     /// Why a record could not be used. That must not prevent a recovery.
     pub(crate) error: Option<String>,
+    /// The ID of another cluster that has saved its users and roles more recently.
+    pub(crate) newer_id: Option<String>,
+}
+
+impl Saved {
+    /// Whether there is a record, but its users and roles cannot be used.
+    pub(crate) fn lacks_rules(&self) -> bool {
+        self.rules.is_none() && self.error.is_some()
+    }
 }
 
 /// What follows the snapshot in a point-in-time recovery.
@@ -82,7 +95,7 @@ pub(crate) struct Replay {
     /// The last revision to apply.
     pub(crate) revision: i64,
     /// Sentences for the plan.
-    pub(crate) description: String,
+    pub(crate) remarks: Vec<String>,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;

@@ -69,6 +69,8 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         stored_size: 0,
         replay: super::backup::Replay::default(),
         offline_sha256,
+        written_s: None,
+        listed_incarnation: 1,
     })
 }
 

@@ -10,14 +10,14 @@ use std::path::PathBuf;
 use model::{AttributeName, Problem, Problems};
 use planner::{
     backup::{
-        BackupName, Catalogue, Choice, Kms, MANIFEST_FORMAT, Manifest, RestoreConfig,
+        BackupName, Catalogue, Choice, Kms, Lineage, MANIFEST_FORMAT, Manifest, RestoreConfig,
         RestoreSource, S3, Sealed, delta, folder,
     },
-    etcd_cluster::{Desired, Role, admitted},
     name::Name,
+    timestamp::rfc3339,
 };
 use runtime::diagnostics::sentence;
-use store::{Bucket, KmsCiphertext};
+use store::{Bucket, KmsCiphertext, KmsClients};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
@@ -53,6 +53,9 @@ pub(crate) enum Error {
     /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
+    /// The backup's name does not match its manifest.
+    #[error("{0}")]
+    Renamed(String),
     /// No chain of deltas leads to the time or revision.
     #[error(transparent)]
     Target(#[from] delta::Unavailable),
@@ -101,6 +104,7 @@ impl Error {
             Self::Store(error) if error.kind == store::Kind::Damaged => {
                 ("The backup is corrupt", RestoreConfig::FROM)
             }
+            Self::Renamed(_) => ("The backup does not match its name", RestoreConfig::FROM),
             Self::Store(_) | Self::Config(_) | Self::Target(_) => {
                 ("The backup is not available", RestoreConfig::FROM)
             }
@@ -121,6 +125,11 @@ impl Error {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
+            Self::Renamed(_) => {
+                "Check who can write to the bucket. Set from to another backup, or give this one \
+                 its original name."
+                    .to_owned()
+            }
             Self::WrongPassphrase(_) => {
                 "A backup keeps the passphrase that was configured when it was taken.".to_owned()
             }
@@ -139,7 +148,9 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) => true,
+            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) | Self::Renamed(_) => {
+                true
+            }
             Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
@@ -148,24 +159,7 @@ impl Error {
 /// The cluster or CA that is restored.
 pub(crate) struct Subject<'a> {
     pub(crate) name: &'a Name,
-    /// Empty unless it exists.
-    pub(crate) id: &'a str,
-    /// A restored cluster inherits the name in its client certificates, so this identifies its
-    /// ancestors.
-    pub(crate) client_name: String,
-}
-
-impl<'a> Subject<'a> {
-    pub(crate) fn named(name: &'a Name, id: &'a str) -> Self {
-        Self { name, id, client_name: String::new() }
-    }
-
-    pub(crate) fn cluster(desired: &'a Desired) -> Self {
-        Self {
-            client_name: admitted(desired, Role::Client),
-            ..Self::named(&desired.name, &desired.id)
-        }
-    }
+    pub(crate) lineage: Lineage,
 }
 
 /// Finds the backup `from` in the configured locations, and checks that it can be decrypted.
@@ -194,7 +188,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
     let credentials = s3.key.credentials();
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
-    let keys = Keys { block, s3: Some(&settings) };
+    let keys = Keys::new(block, Some(&settings));
     let cluster = match block.cluster.known() {
         Some(name) => Name::parse(name).map_err(|error| Error::Config(error.to_string()))?,
         None => subject.name.clone(),
@@ -217,7 +211,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));
         return Err(store::Error::new(store::Kind::Denied, doing, "access is denied").into());
     }
-    let choice = match choose(&catalogue, subject.id, &folder, from, target) {
+    let choice = match choose(&catalogue, &subject.lineage, &folder, from, target) {
         Err(ambiguous) if !catalogue.snapshots().is_empty() => return Err(ambiguous),
         Err(_) if from == "latest" => {
             Err(Error::Config(format!("there is no backup in s3://{}/{folder}", settings.bucket)))
@@ -239,41 +233,52 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     let manifest =
         bucket.read(&format!("{folder}{}", choice.snapshot.manifest()), MAX_MANIFEST_BYTES).await?;
     let manifest = read_manifest(&manifest, &snapshot)?;
-    let has_backups = catalogue.snapshots().iter().any(|own| own.cluster_id == subject.id);
-    if from == "latest"
-        && has_backups
-        && manifest.cluster_id != subject.id
-        && manifest.client_name != subject.client_name
-    {
-        return Err(Error::Config(format!(
-            "the target is only in the backups of an unrelated cluster with this name. To restore \
-             those, set from = \"{snapshot}\""
-        )));
-    }
+    check_name(&manifest, &choice.snapshot)?;
     let deltas = point_in_time::Deltas {
         bucket: &bucket,
         keys: &keys,
         catalogue: &catalogue,
         folder: delta::folder(&settings.prefix, &cluster),
     };
-    let replay = Box::pin(deltas.replay(&choice, target)).await?;
-    let saved =
-        Box::pin(access::find(&bucket, &keys, &folder, &catalogue.files, &manifest.client_name))
-            .await?;
+    let mut replay = Box::pin(deltas.replay(&choice, target)).await?;
+    replay.remarks.extend(catalogue.remarks(&subject.lineage, &choice));
+    let records = access::Records { bucket: &bucket, keys: &keys, folder: &folder };
+    let saved = Box::pin(records.find(&catalogue.files, &subject.lineage, &manifest)).await?;
     let place = Place::Bucket { path: format!("{folder}{snapshot}"), bucket };
-    let backup = keys.backup(place, name, Some(manifest)).await?;
-    Ok(Backup { replay, saved, ..backup })
+    Ok(Backup {
+        replay,
+        saved,
+        written_s: catalogue.written_s(&choice.snapshot),
+        listed_incarnation: catalogue.incarnation(&subject.lineage.id),
+        ..keys.backup(place, name, Some(manifest)).await?
+    })
+}
+
+/// Refuses a backup that was renamed, since its name decides whose and how recent it is. A name is
+/// a few seconds later than its manifest if the earlier ones were taken.
+fn check_name(manifest: &Manifest, name: &BackupName) -> Result<(), Error> {
+    if manifest.cluster_id == name.cluster_id
+        && (0..=600).contains(&(name.taken_s - manifest.taken_ms / 1000))
+    {
+        return Ok(());
+    }
+    Err(Error::Renamed(format!(
+        "{} was renamed: according to its manifest, cluster {} took it at {}",
+        name.snapshot(),
+        host::shown(&manifest.cluster_id),
+        rfc3339(manifest.taken_ms)
+    )))
 }
 
 fn choose(
     catalogue: &Catalogue,
-    id: &str,
+    lineage: &Lineage,
     folder: &str,
     from: &str,
     target: Option<delta::RecoveryTarget>,
 ) -> Result<Choice, Error> {
     if let ("latest", Some(target)) = (from, target) {
-        return Ok(catalogue.choose(id, target)?);
+        return Ok(catalogue.choose(lineage, target)?);
     }
     // Accept the full path, as in the log and the `location` output, or a path relative to the
     // folder.
@@ -298,7 +303,7 @@ async fn local(block: &RestoreConfig, from: &str) -> Result<Backup, Error> {
         );
         return Err(Error::Config(why));
     }
-    let keys = Keys { block, s3: None };
+    let keys = Keys::new(block, None);
     if etcd_ansible::is_named(from) {
         return Box::pin(etcd_ansible::open(&keys, Place::File(path), from)).await;
     }
@@ -331,9 +336,14 @@ fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
 struct Keys<'a> {
     block: &'a RestoreConfig,
     s3: Option<&'a S3>,
+    clients: KmsClients,
 }
 
-impl Keys<'_> {
+impl<'a> Keys<'a> {
+    fn new(block: &'a RestoreConfig, s3: Option<&'a S3>) -> Self {
+        Self { block, s3, clients: KmsClients::default() }
+    }
+
     async fn kms(&self, key_id: &str) -> Result<store::Kms, store::Error> {
         let endpoint = self.block.kms_endpoint.cloned();
         let mut settings = Kms::of(key_id, endpoint, self.s3);
@@ -344,7 +354,7 @@ impl Keys<'_> {
             };
             settings.region = region.unwrap_or(settings.region);
         }
-        store::Kms::open(&settings, self.block.source.kms_key().as_ref()).await
+        self.clients.get(&settings, self.block.source.kms_key().as_ref()).await
     }
 
     fn passphrase(&self, name: &str) -> Result<String, Error> {
@@ -354,8 +364,11 @@ impl Keys<'_> {
     async fn key(&self, name: &str, sealed: Option<&Sealed>) -> Result<Key, Error> {
         Ok(match (sealed, self.block.source.identity.cloned()) {
             (Some(Sealed::Kms { key_id, identity, context }), _) => {
-                let guarded = KmsCiphertext { key_id: key_id.clone(), secret: identity.clone() };
-                Key::Identity(self.kms(key_id).await?.reveal(&guarded, context).await?)
+                let replica =
+                    self.block.kms_region.known().and_then(|region| Kms::replica(key_id, region));
+                let key_id = replica.unwrap_or_else(|| key_id.clone());
+                let guarded = KmsCiphertext { key_id, secret: identity.clone() };
+                Key::Identity(self.kms(&guarded.key_id).await?.reveal(&guarded, context).await?)
             }
             (Some(Sealed::Passphrase { identity }), _) => {
                 let unlocked = store::unlock_key(identity.clone(), self.passphrase(name)?).await;
@@ -389,6 +402,8 @@ impl Keys<'_> {
             replay: Replay::default(),
             saved: backup::Saved::default(),
             offline_sha256: None,
+            written_s: None,
+            listed_incarnation: 1,
         })
     }
 }

@@ -97,7 +97,7 @@ impl Deltas<'_> {
         choice: &Choice,
         target: Option<RecoveryTarget>,
     ) -> Result<Replay, Error> {
-        let (mut replay, mut sentences) = (Replay::default(), Vec::new());
+        let mut replay = Replay::default();
         if let Some((recovery, target)) = choice.recovery.as_ref().zip(target) {
             let folder = format!("{}{}", self.folder, recovery.series);
             let paths = self
@@ -111,11 +111,9 @@ impl Deltas<'_> {
                 let opened = entries.iter().map(|entry| self.open(&paths, &folder, entry));
                 replay.deltas.extend(try_join_all(opened).await?);
             }
-            sentences.push(recovery.describe(target));
+            replay.remarks.push(recovery.describe(target));
             replay.revision = recovery.revision;
         }
-        sentences.extend(self.catalogue.left_out(choice));
-        replay.description = sentences.join(" ");
         Ok(replay)
     }
 

@@ -6,7 +6,8 @@ use super::*;
 async fn refusal(from: &str) -> Error {
     let config = RestoreConfig::default();
     let name = Name::parse("k8s").expect("a name");
-    let found = Box::pin(find(&config, Subject::named(&name, ""), from)).await;
+    let found =
+        Box::pin(find(&config, Subject { name: &name, lineage: Lineage::default() }, from)).await;
     found.err().expect("refused")
 }
 
@@ -60,4 +61,23 @@ fn errors_about_the_key_point_at_identity() {
         store(store::Kind::Missing).headline(),
         ("The backup is not available", RestoreConfig::FROM)
     );
+}
+
+#[test]
+fn a_backup_with_the_name_of_another_cluster_or_time_is_refused() {
+    let manifest = Manifest::draft("k8s", "ar2", "1", 5_000_500);
+    let is_accepted = |cluster_id: &str, taken_s| {
+        let name =
+            BackupName { taken_s, cluster_id: cluster_id.to_owned(), schedule: String::new() };
+        check_name(&manifest, &name).is_ok()
+    };
+    assert!(is_accepted("ar2", 5000) && is_accepted("ar2", 5002));
+    assert!(!is_accepted("ar3", 5000) && !is_accepted("ar2", 9000) && !is_accepted("ar2", 4999));
+}
+
+#[test]
+fn only_a_multi_region_key_has_a_replica() {
+    let replica = |key| Kms::replica(&format!("arn:aws:kms:eu-west-1:1:{key}"), "eu-central-1");
+    assert_eq!(replica("key/mrk-12").as_deref(), Some("arn:aws:kms:eu-central-1:1:key/mrk-12"));
+    assert_eq!([replica("key/12"), replica("alias/mrk-12")], [None, None]);
 }

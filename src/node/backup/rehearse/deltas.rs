@@ -87,7 +87,7 @@ impl RestoreTest<'_> {
         recovery: &Recovery,
         sender: Sender,
     ) -> Result<(), Failed> {
-        let folder = chain::folder(self.job);
+        let (folder, clients) = (chain::folder(self.job), store::KmsClients::default());
         for delta in &recovery.deltas {
             let path = format!("{folder}{}", delta.manifest());
             let manifest = match bucket.read(&path, MAX_MANIFEST_BYTES).await {
@@ -97,7 +97,7 @@ impl RestoreTest<'_> {
                 Err(error) if error.kind == store::Kind::Missing => Manifest::draft("", "", "", 0),
                 Err(error) => return Err(store_failure(error)),
             };
-            let identity = identity(self.job, secrets, &manifest).await?;
+            let identity = identity(self.job, secrets, &clients, &manifest).await?;
             let path = format!("{folder}{}", delta.path());
             let (pieces, sender) =
                 (bucket.pieces(&path).await.map_err(store_failure)?, sender.clone());

@@ -20,6 +20,9 @@ const GUIDE: &str = "docs/guides/getting-started.md";
 /// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
+/// The repair of 0.5.0, which every earlier release needs.
+const TIMER_HELPER: &str = "update etcd-node for the timers on ";
+
 /// The changelog's "Upgrading from a pre-release build".
 const PRE_RELEASE: [&str; 7] = [
     TMPFILES,
@@ -76,7 +79,7 @@ struct Case {
     hosts: &'static str,
     /// Whether it has backups and client certificates.
     has_backups: bool,
-    /// The steps that this build may plan for its resources.
+    /// The steps that this build may plan for its resources, besides [`TIMER_HELPER`].
     repairs: &'static [&'static str],
 }
 
@@ -266,11 +269,17 @@ impl<'a> Scene<'a> {
         self.user.install()?;
         let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
-        if case.repairs.is_empty() {
-            upgraded.expect_output("No changes.");
-            return self.apply();
-        }
-        self.apply_only(|change| is_repair(change, case.repairs))
+        upgraded.expect_output(TIMER_HELPER.trim_end());
+        let files = || {
+            let sums =
+                "sha256sum /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* 2>&1 || true";
+            let hosts = self.site.hosts().iter();
+            hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
+        };
+        let before = files()?;
+        self.apply_only(|change| is_repair(change, &[case.repairs, &[TIMER_HELPER]].concat()))?;
+        assert!(!case.repairs.is_empty() || files()? == before, "a secret or a unit was rewritten");
+        Ok(())
     }
 
     /// Applies a plan in which every resource is unchanged or has an expected update.

@@ -36,7 +36,9 @@ pub(crate) fn serve(world: &Shared) {
             body: sent.body.to_vec(),
             ..cloud::Request::new(sent.method, target)
         };
-        let cloud::Reply { status, headers, body, .. } = locked(&world).bucket.answer(request);
+        let mut world = locked(&world);
+        world.bucket.now_s = Some(world.now_ms / 1000);
+        let cloud::Reply { status, headers, body, .. } = world.bucket.answer(request);
         in_process::Response { status, headers, body }
     });
 }
@@ -57,6 +59,11 @@ fn decrypt(object: &[u8]) -> Vec<u8> {
 }
 
 impl World {
+    pub(crate) fn put(&mut self, path: String, content: Vec<u8>) {
+        self.bucket.now_s = Some(self.now_ms / 1000);
+        self.bucket.put(path, content);
+    }
+
     pub(crate) fn list(&self, folder: &str) -> Vec<Listed> {
         let objects = self.bucket.whole.iter();
         objects
@@ -76,13 +83,14 @@ impl World {
         (reply.status == 200).then(|| decrypt(&reply.body))
     }
 
-    /// The first and the last point that each complete snapshot leads to. This reads the contents
-    /// of snapshots and deltas, whereas the provider decides by their names.
+    /// The first and the last point that each complete snapshot of a member leads to. This reads
+    /// the contents of snapshots and deltas, whereas the provider decides by their names.
     pub(crate) fn recoverable(&self) -> Vec<(Point, Point)> {
         let objects = &self.bucket.whole;
         let ending = |end| {
             objects
                 .iter()
+                .filter(|(key, _)| !self.foreign_objects.contains(*key))
                 .filter_map(move |(key, bytes)| Some((key.strip_suffix(end)?, decrypt(bytes))))
         };
         let mut deltas: Vec<Delta> = ending(".delta.age")

@@ -2,5 +2,6 @@
 //! model's.
 
 pub(crate) mod bucket;
+pub(crate) mod others;
 mod schedule;
 pub(crate) mod snapshot;

@@ -1,8 +1,11 @@
 //! What the services of a backup schedule do on a host (`src/node/backup`).
 
+use std::collections::BTreeSet;
+
 use formats::{
     backup::{
-        self, BackupName, Encryption, Job, Manifest, Owner, Record, Sealed, access,
+        self, BackupName, Catalogue, Encryption, Fence, Job, Manifest, Owner, Record, Sealed,
+        access,
         delta::{self, Entry, Progress, Timeline},
     },
     name::{Name, NodeKey},
@@ -28,11 +31,18 @@ fn json(value: &impl serde::Serialize) -> String {
     serde_json::to_string(value).expect("plain data")
 }
 
+fn owner(job: &Job) -> Owner<'_> {
+    Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() }
+}
+
+/// The folder of a cluster's deltas.
+fn delta_folder(job: &Job) -> String {
+    delta::folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster)
+}
+
 /// The folder of a schedule's deltas.
 fn series(job: &Job) -> String {
-    let prefix = job.s3.as_ref().map_or("", |s3| &s3.prefix);
-    delta::folder(prefix, &job.cluster)
-        + &delta::series(Owner { cluster_id: &job.cluster_id, schedule: job.name.as_str() })
+    delta_folder(job) + &delta::series(owner(job))
 }
 
 impl World {
@@ -42,8 +52,50 @@ impl World {
         let Some(file) = self.hosts[key].files.get(&path) else {
             return failed(Kind::NotFound, format!("there is no schedule {schedule}"));
         };
-        serde_json::from_str(&file.content)
-            .or_else(|error| failed(Kind::BrokenFile, error.to_string()))
+        let mut job: Job = serde_json::from_str(&file.content)
+            .or_else(|error| failed(Kind::BrokenFile, error.to_string()))?;
+        job.use_incarnation(self.hosts[key].incarnation());
+        Ok(job)
+    }
+
+    /// Fails if a later incarnation has a marker, and otherwise ensures the job's own.
+    pub(crate) fn fence(&mut self, job: &Job) -> CallResult {
+        let (folder, history) = (job.folder(), job.history());
+        match history.fence(&self.list(&format!("{folder}{}", history.marker_prefix()))) {
+            Fence::Current => {}
+            Fence::Unmarked => self.put(folder + &history.marker(), Vec::new()),
+            Fence::Superseded(marker) => return failed(Kind::Conflict, format!("see {marker}")),
+        }
+        Ok(())
+    }
+
+    /// Deletes the expired backups and deltas, if the job's host is responsible for that.
+    pub(crate) fn prune(&mut self, job: &Job) {
+        if !job.cleans_bucket {
+            return;
+        }
+        let (folder, now_s) = (job.folder(), self.now_ms / 1000);
+        let files = self.list(&folder);
+        let mut expired = backup::expired(&files, owner(job), now_s, &job.retention);
+        if let Some(settings) = job.deltas {
+            let (deltas, oldest_s) =
+                (self.list(&delta_folder(job)), now_s - i64::from(settings.days) * 86_400);
+            let found = delta::expiry(
+                &deltas,
+                owner(job),
+                Catalogue::new(files, None).snapshots(),
+                oldest_s,
+            );
+            expired.retain(|path| {
+                BackupName::parse(path).is_none_or(|(name, _)| !found.needed.contains(&name))
+            });
+            for path in found.expired {
+                self.bucket.whole.remove(&(delta_folder(job) + &path));
+            }
+        }
+        for path in expired {
+            self.bucket.whole.remove(&format!("{folder}{path}"));
+        }
     }
 
     /// Runs the oneshot service with this unit file. Only those of schedules have an effect.
@@ -67,7 +119,10 @@ impl World {
     /// Fires the timers whose services run `command`, until one host has succeeded.
     pub(crate) fn fire_timers(&mut self, command: &str) {
         let mut services = Vec::new();
-        for (key, host) in self.hosts.iter().filter(|(_, host)| host.is_powered) {
+        // A host whose own member has no quorum leaves the run to the others.
+        let is_member = |key: &NodeKey| self.voting().contains(key);
+        for (key, host) in self.hosts.iter().filter(|(key, host)| host.is_powered && is_member(key))
+        {
             let timers = host
                 .units
                 .iter()
@@ -106,47 +161,67 @@ impl World {
     /// Takes one backup, and returns its location.
     pub(crate) fn back_up(&mut self, key: &NodeKey, job: &Job) -> CallResult<(String, Manifest)> {
         let (source, snapshot) = self.source(key, job)?;
-        let object = store::seal(&snapshot.to_bytes(), recipients(job)).expect("valid recipients");
-        let name = BackupName {
-            taken_s: self.now_ms / 1000,
-            cluster_id: job.cluster_id.clone(),
-            schedule: job.name.to_string(),
-        };
         let manifest = Manifest {
-            client_name: job.client_name.clone(),
+            member: source.node,
             etcd_version: source.version,
-            revision_at_least: source.revision,
-            size: source.size,
             revoked: Some(source.revoked.into_iter().collect()),
-            sha256: sha256(snapshot.to_text().as_bytes()),
-            object_size: object.len() as u64,
-            sealed: Sealed::Recipients(recipients(job).to_vec()),
-            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &source.node, self.now_ms)
+            ..self.draft(job, &snapshot)
         };
         let Some(s3) = &job.s3 else {
-            let path = format!(
-                "{}/{}/{}",
-                job.directory.as_deref().unwrap_or_default(),
-                job.cluster,
-                name.snapshot()
-            );
+            let (directory, name) =
+                (job.directory.as_deref().unwrap_or_default(), self.backup_name(job));
+            let path = format!("{directory}/{}/{}", job.cluster, name.snapshot());
             self.host(key).files.insert(path.clone(), File::public(snapshot.to_text()));
             return Ok((path, manifest));
         };
-        let folder = backup::folder(&s3.prefix, &job.cluster);
-        self.bucket.whole.insert(format!("{folder}{}", name.snapshot()), object);
-        self.bucket
-            .whole
-            .insert(format!("{folder}{}", name.manifest()), json(&manifest).into_bytes());
+        let manifest = self.store_snapshot(job, &snapshot, manifest);
         if job.deltas.is_some() {
             let base = self.chain(job).1;
-            self.bucket.whole.insert(series(job) + &base.path(), Vec::new());
+            self.put(series(job) + &base.path(), Vec::new());
         }
-        Ok((format!("s3://{}/{folder}{}", s3.bucket, name.snapshot()), manifest))
+        Ok((
+            format!("s3://{}/{}{}", s3.bucket, job.folder(), self.backup_name(job).snapshot()),
+            manifest,
+        ))
+    }
+
+    fn backup_name(&self, job: &Job) -> BackupName {
+        BackupName {
+            taken_s: self.now_ms / 1000,
+            cluster_id: job.cluster_id.clone(),
+            schedule: job.name.to_string(),
+        }
+    }
+
+    pub(super) fn draft(&self, job: &Job, snapshot: &Snapshot) -> Manifest {
+        Manifest {
+            client_name: job.client_name.clone(),
+            etcd_version: self.desired.version.to_string(),
+            revision_at_least: snapshot.point.revision,
+            size: snapshot.to_text().len() as u64,
+            sha256: sha256(snapshot.to_text().as_bytes()),
+            sealed: Sealed::Recipients(recipients(job).to_vec()),
+            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, job.node.as_str(), self.now_ms)
+        }
+    }
+
+    pub(super) fn store_snapshot(
+        &mut self,
+        job: &Job,
+        snapshot: &Snapshot,
+        draft: Manifest,
+    ) -> Manifest {
+        let object = store::seal(&snapshot.to_bytes(), recipients(job)).expect("valid recipients");
+        let (name, manifest) =
+            (self.backup_name(job), Manifest { object_size: object.len() as u64, ..draft });
+        self.put(job.folder() + &name.snapshot(), object);
+        self.put(job.folder() + &name.manifest(), json(&manifest).into_bytes());
+        manifest
     }
 
     /// Takes a backup, and records it on the host.
     pub(crate) fn run_schedule(&mut self, key: &NodeKey, job: &Job) -> CallResult<String> {
+        self.fence(job)?;
         let record = Record {
             format: backup::RECORD_FORMAT,
             object: self.back_up(key, job)?.0,
@@ -157,33 +232,40 @@ impl World {
         self.record_result(key, job, backup::record_file(&job.name), json(&record));
         // The helper only logs a failure.
         let _ = self.save_access(key, job);
+        self.prune(job);
         Ok(record.object)
     }
 
     pub(crate) fn save_access(&mut self, key: &NodeKey, job: &Job) -> CallResult {
+        self.fence(job)?;
         let (rules, revoked) = (self.database.rules.stored(), self.hosts[key].revoked());
-        let Some(s3) = job.s3.as_ref().filter(|_| rules.revision > 1 || !revoked.is_empty()) else {
-            return Ok(());
-        };
-        self.require_quorum(key)?;
-        let manifest = Manifest {
-            client_name: job.client_name.clone(),
-            revoked: Some(revoked),
-            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, key.as_str(), self.now_ms)
-        };
-        let folder = backup::folder(&s3.prefix, &job.cluster);
-        if let Some(name) =
-            access::RecordName::next(&self.list(&folder), &manifest, &rules, job.name.as_str(), "")
-        {
-            let rules = hex::encode(
-                store::seal(rules.to_json().as_bytes(), recipients(job)).expect("valid recipients"),
-            );
-            self.bucket.whole.insert(
-                folder + &name.path(),
-                json(&access::Record { manifest, rules }).into_bytes(),
-            );
+        if job.s3.is_some() && (rules.revision > 1 || !revoked.is_empty()) {
+            self.require_quorum(key)?;
+            self.store_access(job, &rules, Some(revoked));
         }
         Ok(())
+    }
+
+    pub(super) fn store_access(
+        &mut self,
+        job: &Job,
+        rules: &access::Rules,
+        revoked: Option<BTreeSet<u64>>,
+    ) {
+        let manifest = Manifest {
+            client_name: job.client_name.clone(),
+            revoked,
+            ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, job.node.as_str(), self.now_ms)
+        };
+        let files = self.list(&job.folder());
+        if let Some(name) =
+            access::RecordName::next(&files, &manifest, rules, job.name.as_str(), "")
+        {
+            let sealed = store::seal(rules.to_json().as_bytes(), recipients(job));
+            let record =
+                access::Record { manifest, rules: hex::encode(sealed.expect("valid recipients")) };
+            self.put(job.folder() + &name.path(), json(&record).into_bytes());
+        }
     }
 
     /// Such a file is not in the ledger, but it is removed with its schedule.
@@ -218,6 +300,7 @@ impl World {
     /// snapshot.
     fn save_delta(&mut self, key: &NodeKey, job: &Job) -> CallResult {
         self.source(key, job)?;
+        self.fence(job)?;
         let (entries, head) = self.chain(job);
         let mut starts = delta::starts(&entries, &head.timeline).into_iter();
         let from = match starts.find(|from| *from >= self.database.compacted_revision) {
@@ -228,7 +311,7 @@ impl World {
         let content =
             json(&Delta { after: Point { revision: from, ..self.point() }, to: entry.to });
         let object = store::seal(content.as_bytes(), recipients(job)).expect("valid recipients");
-        self.bucket.whole.insert(series(job) + &entry.path(), object);
+        self.put(series(job) + &entry.path(), object);
         let progress = Progress {
             format: delta::PROGRESS_FORMAT,
             fingerprint: job.fingerprint(),

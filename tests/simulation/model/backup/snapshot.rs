@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{name::NodeKey, revocation};
+use formats::{member, name::NodeKey, revocation};
 use node::proto::{EtcdQuery, SnapshotSource, StageHeader, StageSnapshotResponse, failure::Kind};
 use planner::host::rendered_file::sha256;
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,10 @@ impl Snapshot {
 }
 
 impl Host {
+    pub(crate) fn incarnation(&self) -> u32 {
+        member::incarnation(self.ledger.get(names::OWNER).map_or("", |entry| &entry.manifest))
+    }
+
     pub(crate) fn revoked(&self) -> BTreeSet<u64> {
         self.files
             .get(names::REVOKED)
@@ -119,6 +123,14 @@ impl Host {
 }
 
 impl World {
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            point: self.point(),
+            index: self.acknowledged,
+            rules: self.database.rules.clone(),
+        }
+    }
+
     /// Reads a snapshot from the first of `members` that serves the helper on `from`.
     pub(crate) fn read_snapshot(
         &self,
@@ -132,11 +144,7 @@ impl World {
         else {
             return failed(Kind::NotYet, "no member is healthy");
         };
-        let snapshot = Snapshot {
-            point: self.point(),
-            index: self.acknowledged,
-            rules: self.database.rules.clone(),
-        };
+        let snapshot = self.snapshot();
         let size = snapshot.to_text().len() as u64;
         Ok((
             SnapshotSource {
@@ -145,6 +153,7 @@ impl World {
                 revision: fact.revision,
                 revoked: self.hosts[from].revoked().into_iter().collect(),
                 size,
+                incarnation: self.hosts[from].incarnation(),
                 ..SnapshotSource::default()
             },
             snapshot,

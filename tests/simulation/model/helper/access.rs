@@ -70,7 +70,8 @@ pub(super) async fn save_access(
 ) -> Answer<wire::SaveAccessResponse> {
     helper
         .on_host(move |world, key| {
-            let job = world.job(key, "k8s").ok().filter(|job| job.cluster_id == request.cluster_id);
+            let job =
+                world.job(key, "k8s").ok().filter(|job| job.history().id == request.cluster_id);
             job.iter().try_for_each(|job| world.save_access(key, job))?;
             Ok(wire::SaveAccessResponse { schedules: job.is_some().into() })
         })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::backup::{complete, folder};
+use formats::backup::{Job, complete};
 use node::proto::{self as wire, failure::Kind};
 use planner::host::rendered_file::sha256;
 use tonic::{Status, Streaming};
@@ -36,8 +36,9 @@ pub(super) async fn back_up(
 ) -> Answer<wire::BackUpResponse> {
     helper
         .on_host(move |world, key| {
-            let (path, manifest) =
-                world.back_up(key, &serde_json::from_str(&request.job).expect("a job"))?;
+            let mut job: Job = serde_json::from_str(&request.job).expect("a job");
+            job.use_incarnation(world.hosts[key].incarnation());
+            let (path, manifest) = world.back_up(key, &job)?;
             Ok(wire::BackUpResponse {
                 path,
                 manifest: serde_json::to_string(&manifest).expect("plain data"),
@@ -70,11 +71,11 @@ pub(super) async fn list_backups(
     helper
         .on_host(move |world, key| {
             let job = world.job(key, &request.schedule)?;
-            let Some(s3) = job.s3.filter(|_| request.in_bucket) else {
+            if job.s3.is_none() || !request.in_bucket {
                 return failed(Kind::NotFound, "the schedule has another destination");
-            };
-            let mut backups = complete(&world.list(&folder(&s3.prefix, &job.cluster)));
-            backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
+            }
+            let mut backups = complete(&world.list(&job.folder()));
+            backups.retain(|(name, _)| name.history().id == job.history().id);
             let latest = backups.iter().take(request.limit as usize).map(|(name, size)| {
                 wire::StoredBackup {
                     path: name.snapshot(),

@@ -3,6 +3,7 @@
 
 mod access;
 mod effects;
+mod fencing;
 mod ownership;
 mod result;
 mod unknown;
@@ -23,6 +24,8 @@ pub(crate) enum Check {
     Access,
     /// A restore returns everything up to its target.
     Restore,
+    /// Only a current member acts for a cluster.
+    Fencing,
     /// A bounded number of applies leads to an empty plan, if the user follows their hints.
     Convergence,
 }

@@ -78,6 +78,19 @@ pub enum Unavailable {
          want. One for each cluster, newest first: {}", .0.len(), .0.join(", ")
     )]
     SeveralClusters(Vec<String>),
+    #[error(
+        "the target is outside every recovery window of this cluster and its ancestors. Only \
+         another cluster with this name has it, which may be a copy. To restore its data, set from \
+         to the backup that you want: {}", .0.join(", ")
+    )]
+    Unrelated(Vec<String>),
+    #[error(
+        "the bucket has backups of incarnation {found} of this cluster, but the state has \
+         incarnation {own}. Either the state is outdated, or a copy of it was used for a recovery: \
+         set from to the backup that you want. One for each incarnation, newest first: {}",
+        .sources.join(", ")
+    )]
+    LaterIncarnation { own: u32, found: u32, sources: Vec<String> },
 }
 
 /// Plans the recovery to `target` from `windows`, which are ordered by their end.

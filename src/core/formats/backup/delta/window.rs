@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::entry::{Entry, Kind, Timeline};
-use crate::backup::{
-    name::BackupName,
-    retention::{Listed, Owner},
-};
+use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
 
 /// The listing of a cluster's folder of deltas.
 #[derive(Clone, Debug, Default)]
@@ -18,7 +15,7 @@ pub struct Chains {
 /// A span of one timeline in which every revision can be restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// The cluster's UID.
+    /// The cluster's [`History`](crate::backup::History).
     pub cluster_id: String,
     pub schedule: String,
     /// Oldest first, and not empty.
@@ -46,6 +43,15 @@ impl Chains {
             saved.series.entry(owner).or_default().push(entry);
         }
         saved
+    }
+
+    /// The entries for which `keep` holds. It receives their history and their time.
+    pub(in crate::backup) fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {
+        let mut series = self.series.clone();
+        for ((history, _), entries) in &mut series {
+            entries.retain(|entry| keep(history, entry.at_s));
+        }
+        Self { series }
     }
 
     /// Whether deltas were being saved when this snapshot was taken.

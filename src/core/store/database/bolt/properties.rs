@@ -39,7 +39,7 @@ fn node(random: &mut Generator) -> Node {
 fn empty_database() -> Vec<u8> {
     let leaf = |elements| Node { is_leaf: true, elements };
     let inline = leaf(Vec::new()).encode(0, 16).expect("a page");
-    let buckets = ["key", "lease", "meta"].map(|name| Element {
+    let buckets = ["alarm", "key", "lease", "meta"].map(|name| Element {
         key: name.into(),
         value: [vec![0; 16], inline.clone()].concat(),
         tag: 1,
@@ -152,4 +152,18 @@ fn damaged_input_never_reaches_a_revision_that_it_lacks() {
             assert!(!matches!(error, ReplayError::Malformed(_)), "{error}");
         },
     );
+}
+
+#[test]
+fn a_snapshot_for_manual_use_is_rewritten_only_to_clear_an_alarm() {
+    let file = file_with(&empty_database());
+    let open = || Database::open(file.path()).expect("a database");
+    open().prepare_for_manual_use(false).expect("a readable file");
+    assert_eq!(fs::read(file.path()).expect("a file"), empty_database());
+    let mut database = open();
+    let mut alarms = database.appender(b"alarm").expect("a bucket");
+    alarms.push(&mut database, b"NOSPACE".to_vec(), Vec::new()).expect("a key");
+    database.commit([(b"alarm".as_slice(), alarms)]).expect("a writable file");
+    open().prepare_for_manual_use(false).expect("a writable file");
+    assert!(open().read(b"alarm").expect("a bucket").is_empty());
 }

@@ -54,6 +54,9 @@ impl Notes {
     /// The manifest to write next on the host of a node.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
+        let incarnations = self.0.values().filter_map(|other| other.incarnation);
+        let incarnation = incarnations.fold(desired.incarnation, u32::max);
+        noted.incarnation = Some(incarnation);
         // A host that is restored or rejoins may become the only one left, so it must know that the
         // cluster exists.
         if matches!(note, Note::Started | Note::Restored(_)) {
@@ -69,7 +72,16 @@ impl Notes {
                 noted.restored = self.restored_at_start(desired, noted.restored);
             }
             Note::Bootstrapped => noted.bootstrapped = true,
-            Note::Restored(restored) => noted.restored = Some(restored),
+            Note::Restored(restored) => {
+                // Not earlier: if the member never forces a new cluster, the others are not lost.
+                if restored.is_forced_cluster()
+                    && restored.is_done
+                    && noted.restored.as_ref() != Some(&restored)
+                {
+                    noted.incarnation = Some(incarnation.saturating_add(1));
+                }
+                noted.restored = Some(restored);
+            }
             Note::Found(origin) => noted.origin = Some(origin),
             Note::Relocated => noted.disks = None,
             Note::TakenOver => {

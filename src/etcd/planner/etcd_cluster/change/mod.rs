@@ -124,6 +124,13 @@ impl Desired {
         copy
     }
 
+    /// Takes over what the plan of a restore leaves unknown, or has pinned to the next backup.
+    pub(crate) fn with_lineage_of(mut self, before: &Self) -> Self {
+        self.incarnation = before.incarnation;
+        self.restored_from.clone_from(&before.restored_from);
+        self
+    }
+
     /// A node's name in messages: `node 1 (10.0.1.10)`.
     pub fn label(&self, key: &NodeKey) -> String {
         self.nodes

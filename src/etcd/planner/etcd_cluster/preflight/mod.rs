@@ -126,6 +126,7 @@ mod tests {
                 id: "unfinished".to_owned(),
                 host: "10.0.1.10".to_owned(),
                 nodes: Vec::new(),
+                survivors: Vec::new(),
             });
             for node in ["1", "2", "3"] {
                 lose(&mut view.observed, node);

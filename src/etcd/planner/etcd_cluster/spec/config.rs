@@ -228,6 +228,11 @@ pub struct Config {
     /// The backup from which the cluster was last restored, or `null` if it was never restored.
     #[tf(computed)]
     pub restored_from: Attr<String>,
+    /// Rises with each recovery on new hosts and each forced new cluster, and
+    /// [separates the backups](../guides/when-hosts-die.md#if-old-hosts-return) of the recovered
+    /// cluster from those of old hosts that return. `null` stands for 1.
+    #[tf(computed)]
+    pub incarnation: Attr<i64>,
     /// The members, by node key.
     #[tf(computed, nested)]
     pub members: Map<MemberHandle>,

@@ -10,6 +10,11 @@ use crate::{
 };
 
 impl Config {
+    /// Marks what a restore sets as known only after apply.
+    pub fn expect_restore(&mut self) {
+        (self.restored_from, self.incarnation) = (Attr::unknown(), Attr::unknown());
+    }
+
     /// Plans the version, the user, the checksums and the backup to restore. `prior` is the default
     /// if the cluster is new.
     pub fn complete(&mut self, prior: &Self, config: &Self, archives: &Archives) {
@@ -18,7 +23,7 @@ impl Config {
             self.version = version::default_version().to_string().into();
         }
         if is_new || self.may_restore_again(prior) {
-            self.restored_from = Attr::unknown();
+            self.expect_restore();
         }
         if is_new && self.user.is_null() {
             self.user = dedicated_user(&self.common.name);
@@ -62,8 +67,12 @@ impl Config {
         let gone = self.restore.member(|restore| &restore.gone_nodes).to_vec();
         let may_be_recreated = prior.common.nodes.keys().all(|key| gone.contains(key))
             && self.common.nodes != prior.common.nodes;
+        // The machines may turn out to be empty, and a new block then restores them.
+        let may_be_wiped = self.common.nodes.is_unknown
+            && !self.restore.is_null()
+            && self.restore != prior.restore;
         let desired = trigger(self);
-        may_be_recreated || (!desired.is_null() && desired != trigger(prior))
+        may_be_recreated || may_be_wiped || (!desired.is_null() && desired != trigger(prior))
     }
 }
 

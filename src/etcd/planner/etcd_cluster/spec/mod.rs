@@ -101,6 +101,10 @@ pub struct Spec {
     /// The part of certificate names that is unique to this cluster. `None` if an older release
     /// created it.
     pub certificate_scope: Option<String>,
+    /// The incarnation in the state. Hosts may know a later one.
+    pub incarnation: u32,
+    /// The backup of the last completed restore.
+    pub restored_from: Option<String>,
     /// Follows the generated names in certificates, which then have no loopback names.
     pub certificate_domain: Option<String>,
     /// The common name of the members' client certificates, if it is not the one that clients have

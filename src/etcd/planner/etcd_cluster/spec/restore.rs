@@ -20,6 +20,8 @@ pub struct Restore {
     pub lost_nodes: Vec<String>,
     /// The certificate scope of the backed-up cluster, determined during creation.
     pub scope: Option<String>,
+    /// What the block selects, as written. Unlike `from`, no plan pins it.
+    pub selection: Vec<String>,
 }
 
 impl Restore {
@@ -31,7 +33,19 @@ impl Restore {
             trigger: block.trigger.cloned(),
             lost_nodes: block.gone_nodes.to_vec(),
             scope: None,
+            selection: vec![
+                block.from.or_default(),
+                block.cluster.or_default(),
+                block.to_time.or_default(),
+                format!("{:?}", block.to_revision.known().and_then(model::Number::as_i64)),
+            ],
         })
+    }
+
+    /// Whether both come from the same block.
+    pub(crate) fn is_same_request(&self, other: &Self) -> bool {
+        (&self.selection, &self.trigger, &self.lost_nodes)
+            == (&other.selection, &other.trigger, &other.lost_nodes)
     }
 
     /// The node to force a new cluster from, if the source is a member.

@@ -116,6 +116,12 @@ impl Spec {
             restart_trigger: config.restart_trigger.cloned(),
             trusted_roots,
             certificate_scope: config.certificate_scope.cloned(),
+            incarnation: config
+                .incarnation
+                .cloned()
+                .and_then(|number| number.try_into().ok())
+                .unwrap_or(1),
+            restored_from: config.restored_from.cloned(),
             certificate_domain: config.certificate_domain.cloned(),
             admin_user: config.admin_user.cloned(),
             user,

@@ -6,6 +6,7 @@ mod facts;
 pub(crate) mod hosts;
 pub(crate) mod inputs;
 pub(crate) mod interrupted_join;
+pub(crate) mod lineage;
 pub(crate) mod network;
 pub(crate) mod old_cluster;
 pub(crate) mod permission;

@@ -9,7 +9,6 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        preflight::View,
         spec::{
             ClientNames,
             config::Config,
@@ -36,6 +35,7 @@ use crate::{
         },
     },
     lifecycle::meaning::Meaning,
+    lifecycle::on_hosts::View,
     name::NodeKey,
     observation::facts::{EtcdFact, HostFacts},
     release::version,
@@ -68,7 +68,7 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
 }
 
 /// Refuses unsupported members and partial clusters, and reports what will change for each member.
-pub(crate) fn check(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
@@ -102,7 +102,11 @@ pub(crate) fn check(_: &View, state: &ClusterState<'_>, problems: &mut Problems)
 
 /// Refuses changes that must wait until all members have converged, and rechecks the members before
 /// they converge.
-pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_change(
+    view: &View<Desired>,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
     let Some(before) = &view.before else { return };
     let desired = state.desired;
     server_names::warn(before, state, problems);

@@ -4,7 +4,10 @@ use std::{error::Error, io::BufReader, path::Path};
 
 use model::{Attr, Number};
 use planner::{
-    backup::{Catalogue, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place, folder},
+    backup::{
+        Catalogue, History, Lineage, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place,
+        folder,
+    },
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
@@ -32,14 +35,19 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     }
     let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
         if let Some(output) = &arguments.output {
-            let found = restore::find(&config, Subject::named(&name, ""), &arguments.from)
-                .await
-                .map_err(|error| explain(&error))?;
-            write(&found, Path::new(output))
+            let found = restore::find(
+                &config,
+                Subject { name: &name, lineage: Lineage::default() },
+                &arguments.from,
+            )
+            .await
+            .map_err(|error| explain(&error))?;
+            write(&found, Path::new(output), arguments.disable_auth)
                 .await
                 .map_err(|error| format!("{output} was not written: {error}"))?;
             return Ok(host::shown(
-                format!("Wrote {output} from {}. {}", found.name, found.replay.description).trim(),
+                format!("Wrote {output} from {}. {}", found.name, found.replay.remarks.join(" "))
+                    .trim(),
             ) + "\n");
         }
         let catalogue =
@@ -103,6 +111,7 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
             kms_credentials: Attr::Null,
         },
         kms_endpoint: arguments.kms_endpoint.clone().into(),
+        kms_region: arguments.kms_region.clone().into(),
         ..RestoreConfig::default()
     })
 }
@@ -117,7 +126,7 @@ fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
         passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
     });
     let windows = catalogue.windows().into_iter().rev().map(|window| RecoveryWindow {
-        cluster_id: host::shown(&window.cluster_id),
+        cluster_id: History::parse(&window.cluster_id).id.to_owned(),
         from_time: Timestamp(window.first.at_s * 1000),
         to_time: Timestamp(window.last.at_s * 1000),
         from_revision: window.first_revision,
@@ -133,7 +142,7 @@ fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
 }
 
 /// The file is private, appears only when it is complete, and replaces no other.
-async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
+async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<(), Failure> {
     if output.symlink_metadata().is_ok() {
         return Err("it exists already".into());
     }
@@ -172,6 +181,7 @@ async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
         drop(sender);
         replay.await??;
     }
+    database::Database::open(&path)?.prepare_for_manual_use(disables_auth)?;
     Ok(path.persist_noclobber(output)?)
 }
 

@@ -13,6 +13,7 @@ use runtime::{
 };
 
 use super::ClusterWork;
+use crate::backup::access;
 
 /// Interval between health checks.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -32,6 +33,8 @@ impl ClusterWork<'_> {
         let written = self.write(key, InitialState::Existing, note).await;
         started.and(written)?;
         self.mark(key, &in_progress, true).await?;
+        // This writes the marker that stops the lost members. After a failure, the next timer does.
+        access::save(self.hosts, vec![key], &self.desired.name, &self.desired.id).await;
         Ok(Ensure::Updated)
     }
 

@@ -26,12 +26,9 @@ impl ClusterWork<'_> {
         stops: bool,
     ) -> Result<Ensure, HostError> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
-        let backup = restore::find(
-            &self.config.restore.or_default(),
-            restore::Subject::cluster(self.desired),
-            &from,
-        )
-        .await;
+        let lineage = cluster::lineage(self.desired, &held(&self.last));
+        let subject = restore::Subject { name: &self.desired.name, lineage };
+        let backup = restore::find(&self.config.restore.or_default(), subject, &from).await;
         let backup = backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),

@@ -10,7 +10,7 @@ use planner::{
 use runtime::diagnostics::HostError;
 
 use super::{ClusterWork, held};
-use crate::restore::Backup;
+use crate::{etcd_cluster::restored::are_lost_rules_announced, restore::Backup};
 
 impl ClusterWork<'_> {
     /// Returns them as JSON, or an empty string. They are also written to the hosts, because a
@@ -45,6 +45,20 @@ impl ClusterWork<'_> {
             .filter_map(|text| Rules::parse(&text))
             .max_by_key(|rules| rules.revision)
             .or_else(|| Some(saved?.0.clone()));
+        if rules.is_none()
+            && !is_resumed
+            && self.desired.keeps_rules()
+            && let Some(why) = &backup.saved.error
+            && !are_lost_rules_announced(self.hosts.context(), &self.desired.name)
+        {
+            return Err(HostError::refused(
+                format!(
+                    "the record {why}, so the restore would bring back the users and roles of the \
+                     snapshot, which the plan did not announce"
+                ),
+                "No data was replaced. Make the record readable, or plan again to accept that.",
+            ));
+        }
         let rules = rules.map(|rules| rules.to_json());
         try_join_all(
             nodes

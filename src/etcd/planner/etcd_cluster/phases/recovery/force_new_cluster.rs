@@ -105,7 +105,7 @@ mod tests {
             from: from.to_owned(),
             trigger: Some("fire".to_owned()),
             lost_nodes: lost_nodes.iter().map(ToString::to_string).collect(),
-            scope: None,
+            ..Restore::default()
         };
         desired(3).with(|next| next.restore = Some(restore))
     }

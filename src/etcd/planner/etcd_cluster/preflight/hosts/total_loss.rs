@@ -4,40 +4,78 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::change::Desired,
+    backup::RestoreConfig,
+    config::node::NODES,
+    etcd_cluster::{change::Desired, spec::config::Config},
     lifecycle::on_hosts::{OnHosts as _, refuse_survivors, survivors},
     observation::observed::Observed,
 };
 
-/// Whether the backup of `of` is to replace all nodes of `before`.
-fn lists_all(of: &Desired, before: &Desired) -> bool {
-    of.restore.as_ref().is_some_and(|restore| {
-        restore.source_member().is_none() && before.nodes.keys().all(|key| restore.is_lost(key))
-    })
+/// Whether every host answers, and none has the cluster.
+fn is_wiped(known: &Observed) -> bool {
+    !known.hosts.is_empty() && known.is_gone()
 }
 
+/// Whether a backup is to replace all nodes of `before`.
 fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
+    let Some(restore) =
+        desired.restore.as_ref().filter(|restore| restore.source_member().is_none())
+    else {
+        return false;
+    };
     let leaving = before.leaving(desired);
     let is_empty = |key| known.host(key).is_some_and(|host| host.owner.is_none());
-    before.name == desired.name
-        && lists_all(desired, before)
-        && before.nodes.keys().all(|key| leaving.contains(key) || is_empty(key))
+    let is_lost = |key| restore.is_lost(key) && (leaving.contains(key) || is_empty(key));
+    before.name == desired.name && (is_wiped(known) || before.nodes.keys().all(is_lost))
+}
+
+/// A block that remains from an earlier recovery is no consent to another one.
+fn is_left_over(before: &Desired, desired: &Desired) -> bool {
+    let blocks = before.restore.as_ref().zip(desired.restore.as_ref());
+    blocks.is_some_and(|(before, desired)| before.is_same_request(desired))
 }
 
 pub(crate) fn is_accepted(before: &Desired, desired: &Desired, known: &Observed) -> bool {
-    is_declared(before, desired, known) && survivors(before, known).is_empty()
+    is_declared(before, desired, known)
+        && !is_left_over(before, desired)
+        && survivors(before, known).is_empty()
 }
 
-/// Refuses the declaration while a machine answers. A block that remains from an earlier recovery
-/// does not prevent a move.
+/// Refuses a recovery that is not accepted, and a change that would create the cluster without its
+/// data. A remaining block does not prevent a move away from machines that answer.
 pub(crate) fn check(
     before: &Desired,
     desired: &Desired,
     known: &Observed,
     problems: &mut Problems,
 ) {
-    if is_declared(before, desired, known) && !lists_all(before, before) {
+    let (name, is_declared) = (&before.name, is_declared(before, desired, known));
+    if is_declared && !is_left_over(before, desired) {
         problems.extend(refuse_survivors(before, known));
+    } else if is_declared && survivors(before, known).is_empty() {
+        problems
+            .error(
+                Config::RESTORE.member(RestoreConfig::FROM),
+                format!("The restore block of cluster {name} is left from an earlier recovery"),
+                "No previous host answers with the cluster, so this change would restore that \
+                 backup or time again. Nothing was changed.",
+            )
+            .hint(
+                "If the hosts are only unreachable, make them reachable first. If they are lost, \
+                 check from and to_time, and confirm the recovery with a new restore.trigger.",
+            );
+    } else if is_wiped(known) {
+        problems
+            .error(
+                NODES,
+                format!("Cluster {name} is no longer on any of its hosts"),
+                "They were probably reinstalled. The cluster has deletion_protection, so it is not \
+                 created again without its data. Nothing was changed.",
+            )
+            .hint(
+                "To recover the data, add a restore block with from = \"latest\". To start with an \
+                 empty cluster, or to give it up, remove it from the state with `tofu state rm`.",
+            );
     }
 }
 
@@ -48,6 +86,7 @@ mod tests {
         fixture::{desired, key, lose, observed},
         spec::restore::Restore,
     };
+    use crate::observation::facts::Fact;
 
     #[test]
     fn every_node_must_be_listed_replaced_and_unreachable() {
@@ -61,9 +100,8 @@ mod tests {
         let restore = |keys: &str| {
             Some(Restore {
                 from: "latest".to_owned(),
-                trigger: None,
                 lost_nodes: keys.chars().map(String::from).collect(),
-                scope: None,
+                ..Restore::default()
             })
         };
         after.restore = restore("123");
@@ -78,5 +116,34 @@ mod tests {
         assert!(!is_accepted(&before, &after.with(|next| next.restore = restore("12")), &known));
         after.nodes.insert(key("3"), before.nodes[&key("3")].clone());
         assert!(!is_accepted(&before, &after, &known));
+    }
+
+    fn refusal(before: &Desired, desired: &Desired, known: &Observed) -> String {
+        let mut problems = Problems::default();
+        check(before, desired, known, &mut problems);
+        assert_eq!(problems.has_errors(), !is_accepted(before, desired, known));
+        problems.iter().map(|problem| problem.summary.clone()).collect()
+    }
+
+    #[test]
+    fn a_block_from_an_earlier_recovery_is_no_consent() {
+        let restore = Restore { lost_nodes: vec!["1".to_owned()], ..Restore::default() };
+        let before = desired(1).with(|next| next.restore = Some(restore.clone()));
+        let mut known = observed(&before);
+        lose(&mut known, "1");
+        let moved = before
+            .with(|next| next.nodes = [(key("1"), desired(2).nodes[&key("2")].clone())].into());
+        assert!(refusal(&before, &moved, &known).ends_with("left from an earlier recovery"));
+        let earlier = Restore { selection: vec!["an earlier time".to_owned()], ..restore };
+        assert_eq!(refusal(&before, &moved.with(|next| next.restore = Some(earlier)), &known), "");
+    }
+
+    #[test]
+    fn a_cluster_on_reinstalled_hosts_is_restored_or_refused() {
+        let cluster = desired(1);
+        let known = Observed::of([(key("1"), Fact::Known(crate::fixture::bare()))].into());
+        assert!(refusal(&cluster, &cluster, &known).ends_with("no longer on any of its hosts"));
+        let restored = cluster.with(|next| next.restore = Some(Restore::default()));
+        assert_eq!(refusal(&cluster, &restored, &known), "");
     }
 }

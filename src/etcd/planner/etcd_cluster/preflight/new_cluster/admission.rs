@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use model::Problems;
 
 use crate::{
+    backup::RestoreConfig,
     config::{
         common::Common,
         node::{Node, NodeConfig},
@@ -110,6 +111,9 @@ pub struct Registered {
     pub host: String,
     /// Node keys of that cluster when it last received a certificate.
     pub nodes: Vec<String>,
+    /// The hosts that still have that cluster, or that answer and cannot be inspected. They are
+    /// probed only for a restore that declares nodes lost.
+    pub survivors: Vec<String>,
 }
 
 /// Refuses a name that another cluster has registered with the same CA. Without this check, the CA
@@ -122,14 +126,35 @@ pub(crate) fn check_name(
     problems: &mut Problems,
 ) {
     let desired = state.desired;
+    let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
+    if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
+        return;
+    }
+    if !registered.survivors.is_empty() {
+        problems
+            .error(
+                Config::RESTORE.member(RestoreConfig::GONE_NODES),
+                format!("Cluster {} is not lost", desired.name),
+                format!(
+                    "It may still run on {}, where SSH answers. A copy with its name would take \
+                     its place at the CA, and its members would accept the copy's certificates. \
+                     Nothing was changed.",
+                    registered.survivors.join(", ")
+                ),
+            )
+            .hint(format!(
+                "If only the state is lost, import the cluster. For a drill, choose another name, \
+                 and set restore.cluster = \"{}\". Otherwise, power those hosts off permanently. \
+                 If other machines have those addresses now, remove {} from {}/consumers.json on \
+                 {}.",
+                desired.name, desired.name, desired.issuer.directory, registered.host
+            ));
+        return;
+    }
     // A restore may be a test next to a live cluster, so the user must declare all of its nodes
     // lost.
     let lost_nodes = desired.restore.as_ref().map_or(&[][..], |restore| &restore.lost_nodes);
     if !lost_nodes.is_empty() && registered.nodes.iter().all(|node| lost_nodes.contains(node)) {
-        return;
-    }
-    let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
-    if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
         return;
     }
     problems

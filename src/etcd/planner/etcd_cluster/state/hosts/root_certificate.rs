@@ -53,6 +53,8 @@ pub(crate) fn check_root(
                  {configured}"
             )
         }
+        // The same apply may restore the CA. It checks again once the root is known.
+        (None, _) if desired.restore.is_some() => return,
         // A CA that does not exist yet cannot have its root on a host.
         (None, _) => format!(
             "{path} already exists on that host, but the issuer of this cluster has not been \

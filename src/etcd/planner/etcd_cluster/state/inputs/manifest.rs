@@ -49,6 +49,9 @@ pub struct Manifest {
     /// release created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_scope: Option<String>,
+    /// The cluster's incarnation, from the second on. Timers name their backups after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<u32>,
     /// The backup that the data was restored from, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<Restored>,
@@ -87,6 +90,8 @@ pub(crate) struct Noted {
     pub(crate) restart_trigger: Option<String>,
     /// As [`Manifest::bootstrapped`].
     pub(crate) bootstrapped: bool,
+    /// As [`Manifest::incarnation`].
+    pub(crate) incarnation: Option<u32>,
     /// As [`Manifest::restored`].
     pub(crate) restored: Option<Restored>,
     /// As [`Manifest::origin`].
@@ -109,6 +114,7 @@ impl Manifest {
             started_with: self.started_with.clone(),
             restart_trigger: self.restart_trigger.clone(),
             bootstrapped: self.bootstrapped,
+            incarnation: self.incarnation,
             restored: self.restored.clone(),
             origin: self.origin.clone(),
             disks: self.origin.is_none().then(|| self.disks.clone()),
@@ -137,6 +143,10 @@ impl Manifest {
             started_with: noted.started_with.clone(),
             restart_trigger: noted.restart_trigger.clone(),
             bootstrapped: noted.bootstrapped,
+            incarnation: noted
+                .incarnation
+                .max(Some(desired.incarnation))
+                .filter(|number| *number > 1),
             restored: noted.restored.clone(),
             origin: noted.origin.clone(),
             disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),

@@ -276,7 +276,7 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
         from: "member:3".to_owned(),
         trigger: Some("fire".to_owned()),
         lost_nodes: ["1", "2"].iter().map(ToString::to_string).collect(),
-        scope: None,
+        ..Restore::default()
     };
     let recovery = cluster.with(|next| next.restore = Some(restore));
     let steps = crate::etcd_cluster::plan(&recovery, &facts).steps;

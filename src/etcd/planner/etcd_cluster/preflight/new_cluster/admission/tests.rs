@@ -135,6 +135,7 @@ fn refuses_a_name_registered_to_another_cluster() {
             nodes: vec!["1".to_owned()],
             id: registered.to_owned(),
             host: "10.0.1.10".to_owned(),
+            survivors: Vec::new(),
         };
         let mut problems = Problems::default();
         check_name(&ClusterState::new(&desired, observed), id, &registered, &mut problems);

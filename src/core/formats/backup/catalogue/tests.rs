@@ -1,0 +1,173 @@
+use super::*;
+use crate::backup::delta::{
+    Entry, Kind,
+    RecoveryTarget::{Latest, Revision, Time},
+    Timeline,
+};
+
+fn name(history: &str, taken_s: i64) -> BackupName {
+    BackupName { taken_s, cluster_id: history.to_owned(), schedule: "k8s".to_owned() }
+}
+
+fn listed(path: String) -> Listed {
+    Listed { path, size: 1, written_s: 0 }
+}
+
+/// Each entry is a snapshot at its second, with a delta 10 and 20 seconds later. Each has a
+/// timeline of its own, and one revision per second.
+fn catalogue(snapshots: &[(&str, i64)]) -> Catalogue {
+    let (mut files, mut deltas) = (Vec::new(), Vec::new());
+    for &(history, start) in snapshots {
+        files
+            .extend([name(history, start).snapshot(), name(history, start).manifest()].map(listed));
+        for (kind, from, to) in [(Kind::Base, 0, 0), (Kind::Delta, 0, 10), (Kind::Delta, 10, 20)] {
+            let timeline = Timeline { membership: start.to_string(), epoch: 0 };
+            let entry =
+                Entry { at_s: start + to, kind, timeline, from: start + from, to: start + to };
+            deltas.push(listed(format!("{history}-k8s/{}", entry.path())));
+        }
+    }
+    Catalogue::new(files, Some(deltas))
+}
+
+fn lineage(history: &str, ancestors: &[&str]) -> Lineage {
+    let History { id, incarnation } = History::parse(history);
+    let ancestors = ancestors.iter().map(ToString::to_string).collect();
+    Lineage { id: id.to_owned(), incarnation, ancestors, source: None }
+}
+
+fn chosen(
+    of: &Catalogue,
+    lineage: &Lineage,
+    target: RecoveryTarget,
+) -> Result<BackupName, Unavailable> {
+    of.choose(lineage, target).map(|choice| choice.snapshot)
+}
+
+#[test]
+fn latest_never_selects_another_cluster_with_the_same_name() {
+    let (both, new) = (catalogue(&[("a", 100), ("b", 200)]), Lineage::default());
+    assert_eq!(chosen(&both, &lineage("a", &[]), Latest), Ok(name("a", 100)));
+    let sources = [name("b", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
+    assert_eq!(both.choose(&new, Latest), Err(Unavailable::SeveralClusters(sources.into())));
+    assert!(catalogue(&[("a", 100)]).choose(&new, Latest).is_ok());
+    assert!(catalogue(&[]).choose(&new, Latest).is_err());
+}
+
+#[test]
+fn a_time_before_a_cluster_is_found_only_in_an_ancestor() {
+    let (both, restored) = (catalogue(&[("a", 100), ("b", 200), ("a", 300)]), lineage("b", &["a"]));
+    assert_eq!(
+        both.choose(&restored, Time(115)).map(|choice| choice.name()),
+        Ok(name("a", 100).snapshot() + "@110")
+    );
+    for after in [150, 315] {
+        assert!(matches!(both.choose(&restored, Time(after)), Err(Unavailable::Outside(_))));
+    }
+    assert_eq!(
+        both.choose(&lineage("b", &[]), Time(115)),
+        Err(Unavailable::Unrelated(vec![name("a", 100).snapshot()]))
+    );
+}
+
+#[test]
+fn a_time_after_the_last_delta_is_never_taken_from_a_drill() {
+    let both = catalogue(&[("a", 100), ("d", 112)]);
+    assert!(matches!(both.choose(&lineage("a", &[]), Time(125)), Err(Unavailable::Unrelated(_))));
+    let new = Lineage::default();
+    assert!(matches!(both.choose(&new, Time(125)), Err(Unavailable::SeveralClusters(_))));
+    assert_eq!(chosen(&both, &new, Time(111)), Ok(name("a", 100)));
+    assert_eq!(chosen(&both, &new, Revision(105)), Ok(name("a", 100)));
+}
+
+#[test]
+fn later_objects_of_a_superseded_or_another_cluster_never_change_a_choice() {
+    let (own, recovered) = ([("a", 100), ("ar2", 200)], lineage("ar2", &[]));
+    for history in ["a", "b", "br3"] {
+        for at_s in (200..300).step_by(7) {
+            let with_others = catalogue(&[own[0], own[1], (history, at_s + 1)]);
+            for target in [Latest, Time(115), Time(215), Revision(105), Revision(215)] {
+                let expected = catalogue(&own).choose(&recovered, target).expect("a point");
+                assert_eq!(
+                    with_others.choose(&recovered, target),
+                    Ok(expected),
+                    "{history} {at_s}"
+                );
+            }
+            assert!(with_others.choose(&recovered, Time(230)).is_err());
+        }
+    }
+    let returned = catalogue(&[("a", 100), ("ar2", 200), ("a", 300)]);
+    assert_eq!(chosen(&returned, &Lineage::default(), Latest), Ok(name("ar2", 200)));
+    assert_eq!(returned.newest_current(), Some(name("ar2", 200)));
+}
+
+#[test]
+fn an_incarnation_that_a_recovery_passed_over_must_be_named() {
+    let all = catalogue(&[("a", 100), ("ar2", 200), ("ar3", 300)]);
+    let recovered = Lineage { source: Some("a".to_owned()), ..lineage("ar3", &[]) };
+    assert_eq!(chosen(&all, &recovered, Time(115)), Ok(name("a", 100)));
+    assert_eq!(chosen(&all, &recovered, Latest), Ok(name("ar3", 300)));
+    assert_eq!(
+        all.choose(&recovered, Time(215)),
+        Err(Unavailable::Unrelated(vec![name("ar2", 200).snapshot()]))
+    );
+}
+
+#[test]
+fn a_marker_ends_the_previous_history_before_the_first_backup() {
+    let Catalogue { mut files, delta_files, .. } = catalogue(&[("a", 100), ("a", 300)]);
+    files.push(Listed { written_s: 200, ..listed(History::parse("ar2").marker()) });
+    let marked = Catalogue::new(files, delta_files);
+    assert_eq!(marked.incarnation("a"), 2);
+    assert_eq!(chosen(&marked, &lineage("ar2", &[]), Latest), Ok(name("a", 100)));
+}
+
+#[test]
+fn an_incarnation_above_that_of_the_state_must_be_named() {
+    let sources = [name("ar2", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
+    assert_eq!(
+        catalogue(&[("a", 100), ("ar2", 200)]).choose(&lineage("a", &[]), Latest),
+        Err(Unavailable::LaterIncarnation { own: 1, found: 2, sources: sources.into() })
+    );
+}
+
+#[test]
+fn a_postdated_snapshot_is_skipped_and_named_but_a_copied_one_counts() {
+    let written_at = |written_s| {
+        let Catalogue { mut files, .. } = catalogue(&[("a", 100), ("a", 9000)]);
+        for file in &mut files {
+            file.written_s = written_s;
+        }
+        Catalogue::new(files, Some(Vec::new()))
+    };
+    let (own, forged) = (lineage("a", &[]), written_at(200));
+    let choice = forged.choose(&own, Latest).expect("a backup");
+    assert_eq!(choice.snapshot, name("a", 100));
+    assert!(forged.remarks(&own, &choice)[0].starts_with(&name("a", 9000).snapshot()));
+    assert_eq!(chosen(&written_at(900_000), &own, Latest), Ok(name("a", 9000)));
+}
+
+#[test]
+fn the_remarks_name_other_histories_and_later_points() {
+    let remarks = |snapshots: &[(&str, i64)], lineage: &Lineage| {
+        let bare = Choice { snapshot: name("a", 100), recovery: None };
+        catalogue(snapshots).remarks(lineage, &bare).join(" ").replace("1970/01/19700101", "")
+    };
+    assert_eq!(
+        remarks(&[("a", 100), ("a", 200)], &lineage("a", &[])),
+        "Later writes are not restored. Its deltas continue until 1970-01-01T00:02:00Z: from = \
+         \"T000140Z-a-k8s.db.age@latest\". The latest recovery point is that of \
+         1970-01-01T00:03:40Z: from = \"T000320Z-a-k8s.db.age@latest\"."
+    );
+    let other = remarks(&[("a", 100), ("ar2", 200), ("c", 50)], &lineage("b", &["a"]));
+    for expected in [
+        "from another cluster, with the ID a, which this one descends from",
+        "which incarnation 2 has superseded",
+        "Another cluster with this name has backups until 1970-01-01T00:01:10Z",
+    ] {
+        assert!(other.contains(expected), "{other}");
+    }
+    let (one, own) = (catalogue(&[("a", 100)]), lineage("a", &[]));
+    assert_eq!(one.remarks(&own, &one.choose(&own, Latest).expect("a point")), [""; 0]);
+}

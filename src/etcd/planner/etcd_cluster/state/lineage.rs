@@ -1,0 +1,79 @@
+//! The cluster's incarnation and ancestors, which decide whose backups are its own (ADR 42).
+
+use crate::{
+    backup::{BackupName, Lineage, delta::RecoveryTarget},
+    etcd_cluster::change::Desired,
+    observation::observed::Observed,
+};
+
+/// The highest incarnation that the state or a host knows.
+pub fn incarnation(desired: &Desired, observed: &Observed) -> u32 {
+    let manifests = observed.hosts.keys().filter_map(|key| observed.manifest(key));
+    let own = manifests.filter(|manifest| manifest.id == desired.id);
+    own.filter_map(|manifest| manifest.incarnation).fold(desired.incarnation, u32::max)
+}
+
+/// The incarnation of a recovery on new hosts. `listed` is the highest one in the bucket. A resumed
+/// recovery keeps the one that its hosts have.
+pub fn next_incarnation(desired: &Desired, observed: &Observed, listed: u32) -> u32 {
+    let resumed = Some(incarnation(desired, observed)).filter(|own| *own > desired.incarnation);
+    resumed.unwrap_or_else(|| desired.incarnation.max(listed).saturating_add(1))
+}
+
+/// The known ancestors are the cluster that it was last restored from, and the first one of the
+/// line, whose ID every descendant inherits as its certificate scope.
+pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
+    let source = desired.restored_from.as_deref();
+    let source = source.and_then(|from| BackupName::parse(RecoveryTarget::split(from).0));
+    let parent = source.as_ref().map(|(name, _)| name.history().id.to_owned());
+    let ancestors = parent.into_iter().chain(desired.certificate_scope.clone());
+    Lineage {
+        id: desired.id.clone(),
+        incarnation: incarnation(desired, observed),
+        // The plan of a creation may have pinned a backup that it does not descend from yet.
+        ancestors: ancestors.filter(|id| !desired.id.is_empty() && *id != desired.id).collect(),
+        source: source.filter(|_| !desired.id.is_empty()).map(|(name, _)| name.cluster_id),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::{
+        Note, Notes, Restored,
+        fixture::{desired, key, observed},
+    };
+
+    #[test]
+    fn a_recovery_exceeds_the_state_and_the_bucket_but_is_not_raised_twice() {
+        let (state, empty) = (desired(3).with(|next| next.incarnation = 2), Observed::default());
+        assert_eq!([1, 4].map(|listed| next_incarnation(&state, &empty, listed)), [3, 5]);
+        let resumed = observed(&state.with(|next| next.incarnation = 3));
+        assert_eq!(next_incarnation(&state, &resumed, 3), 3);
+    }
+
+    #[test]
+    fn a_forced_new_cluster_is_a_new_incarnation_once_it_has_started() {
+        let (cluster, mut notes) = (desired(3), Notes::default());
+        notes.take(&observed(&cluster));
+        let mut write = |node, note| {
+            let manifest = notes.manifest(&cluster, &key(node), note);
+            notes.wrote(&key(node), &manifest);
+            manifest.incarnation
+        };
+        let begun = Restored::begin(None, "member:1".to_owned(), 0);
+        let done = Note::Restored(Restored { is_done: true, ..begun.clone() });
+        assert_eq!(write("1", Note::Restored(begun)), None);
+        assert_eq!([write("1", done.clone()), write("1", done)], [Some(2); 2]);
+        assert_eq!(write("2", Note::Started), Some(2));
+    }
+
+    #[test]
+    fn the_ancestors_are_the_source_of_the_last_restore_and_the_scope() {
+        let restored = desired(1).with(|next| {
+            next.restored_from = Some("2026/12/20261221T093000Z-0br2-k8s.db.age@7".to_owned());
+            next.certificate_scope = Some("0a".to_owned());
+        });
+        assert_eq!(lineage(&restored, &Observed::default()).ancestors, ["0b", "0a"]);
+    }
+}

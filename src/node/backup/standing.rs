@@ -1,0 +1,108 @@
+//! Whether this host may still act for its cluster (ADR 42).
+
+use formats::{
+    backup::{Fence, Job, Secrets},
+    member,
+};
+
+use super::{
+    destination::{open, store_failure},
+    source,
+};
+use crate::{
+    failure::Failed,
+    files::{bounded, root::Root},
+    observe,
+    proto::failure::Kind,
+    state::lock,
+};
+
+/// What a run may do.
+#[derive(Debug)]
+pub(super) enum Standing {
+    /// Everything.
+    Current,
+    /// It may write, but not prune, for this reason.
+    Unconfirmed(String),
+    /// Nothing, for this reason. The other hosts do the work.
+    Skipped(String),
+    /// Nothing, and no other member is healthy either.
+    Failed(Failed),
+    /// Only local copies, because of the marker at this location.
+    Superseded(String),
+}
+
+/// `is_forced` lets a host without a serving member write, which may save the last copy of the
+/// data.
+pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: bool) -> Standing {
+    // Any node of a CA has its keys, and its backups are named after its root.
+    if job.ca_directory.is_some() {
+        return Standing::Current;
+    }
+    let doubt = doubt(root, job).await;
+    let mut outage = None;
+    if let Some(why) = doubt.as_ref().filter(|_| !is_forced && !is_applying(root, job)) {
+        let Err(failed) = source::find(root, &source::request(job)).await else {
+            return Standing::Skipped(format!(
+                "this host leaves the run to the others, because {why}"
+            ));
+        };
+        outage = Some(failed);
+    }
+    match (fence(job, secrets).await, outage) {
+        (Ok(Some(marker)), _) => Standing::Superseded(marker),
+        (_, Some(failed)) => Standing::Failed(failed),
+        (Ok(None), None) => doubt.map_or(Standing::Current, Standing::Unconfirmed),
+        (Err(failed), None) => Standing::Unconfirmed(failed.to_string()),
+    }
+}
+
+/// Why the member on this host may have been removed. Only a member with quorum completes a
+/// linearizable read.
+async fn doubt(root: &Root, job: &Job) -> Option<String> {
+    let mut query = source::request(job).members.remove(job.node.as_str()).unwrap_or_default();
+    // The advertised name of a replaced host may lead to its successor.
+    let configuration = bounded::text(&root.at(&job.configuration_file)).unwrap_or_default();
+    if let Some(placed) = member::placed(&configuration) {
+        query.endpoint = placed.endpoint;
+    }
+    let fact = observe::member(root, &query).await;
+    let why = || format!("member {} is down, has no quorum or was removed", job.node);
+    (!fact.linearizable).then(why)
+}
+
+/// Whether an apply has started this run, which shows that the host is one of the nodes.
+fn is_applying(root: &Root, job: &Job) -> bool {
+    let owner = format!("etcd_backup_schedule/{}", job.name);
+    lock::all(root).iter().any(|(name, _)| *name == owner)
+}
+
+/// The location of a marker that supersedes this history. Otherwise ensures its own.
+async fn fence(job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
+    let Some(bucket) = open(job, secrets.writing.as_ref()).await.map_err(store_failure)? else {
+        return Ok(None);
+    };
+    let (folder, history) = (job.folder(), job.history());
+    let listed = bucket.list(&format!("{folder}{}", history.marker_prefix())).await;
+    match history.fence(&listed.map_err(store_failure)?) {
+        Fence::Current => Ok(None),
+        Fence::Superseded(marker) => Ok(Some(format!("s3://{}/{folder}{marker}", bucket.name()))),
+        Fence::Unmarked => {
+            let created = bucket.create(&(folder + &history.marker()), Vec::new()).await;
+            created.map(|_| None).map_err(store_failure)
+        }
+    }
+}
+
+/// The failure of a run whose history has ended.
+pub(super) fn superseded(job: &Job, marker: &str) -> Failed {
+    let message = format!(
+        "cluster {} was recovered elsewhere, so this one is superseded and uploads nothing, as \
+         {marker} shows",
+        job.cluster
+    );
+    Failed::new(Kind::Conflict, job.cluster.as_str(), message).hint(
+        "If this is an old host, power it off. If that recovery was only a test, destroy the copy, \
+         and delete that object and the copy's backups. Uploads then resume.",
+    )
+}
