@@ -7,7 +7,7 @@ use provider::EtcdProvider;
 use tests::{Outcome, Run, Workdir, page::blocks};
 use tf_plugin::provider::Provider as _;
 
-const LANGUAGES: [&str; 5] = ["shell", "yaml", "terraform", "hcl", "text"];
+const LANGUAGES: [&str; 6] = ["shell", "yaml", "json", "terraform", "hcl", "text"];
 
 /// The file name and the text of each guide.
 fn guides() -> Result<Vec<(String, String)>, Box<dyn Error>> {
@@ -30,6 +30,10 @@ fn commands_and_yaml_are_well_formed() -> Outcome {
             for event in saphyr_parser::Parser::new_from_str(&block) {
                 event.map_err(|error| format!("{name}: {error}\n{block}"))?;
             }
+        }
+        for block in blocks(&text, "json") {
+            serde_json::from_str::<serde_json::Value>(&block)
+                .map_err(|error| format!("{name}: {error}\n{block}"))?;
         }
         for block in blocks(&text, "shell") {
             let parsed = Run::from(Command::new("bash").args(["-n", "-c", &block]).output()?);
@@ -93,7 +97,8 @@ fn context() -> String {
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 10] = [
+const ELSEWHERE: [&str; 11] = [
+    "mock_provider",
     "proxmox_",
     "tls_private_key",
     "module",
@@ -191,7 +196,7 @@ fn completed(block: &str) -> String {
     let schedule = "resource \"etcd_backup_schedule\" \"partial\"";
     let header = if block.starts_with("user \"") || !is_of("etcd_cluster") && is_of("etcd_rbac") {
         "resource \"etcd_rbac\" \"k8s\""
-    } else if is_of("etcd_cluster") {
+    } else if is_of("etcd_cluster") && !block.contains("root_fingerprint") {
         "resource \"etcd_cluster\" \"k8s\""
     } else if is_of("etcd_step_ca") {
         "resource \"etcd_step_ca\" \"main\""

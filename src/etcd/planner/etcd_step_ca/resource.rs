@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use model::{AttributeName, Problem, Problems};
 
 use super::{
-    checks::CHECKS,
+    checks::{CHECKS, View},
     config::Config,
     copies,
-    desired::{Desired, View},
+    desired::Desired,
     findings::findings,
     machine, names,
     origin_checks::Answers,

@@ -6,7 +6,10 @@ use super::{
     entry::{Entry, series},
     window::Chains,
 };
-use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
+use crate::backup::{
+    name::BackupName,
+    retention::{Listed, Owner},
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expiry {

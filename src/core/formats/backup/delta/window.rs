@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::entry::{Entry, Kind, Timeline};
-use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
+use crate::backup::{
+    name::BackupName,
+    retention::{Listed, Owner},
+};
 
 /// The listing of a cluster's folder of deltas.
 #[derive(Clone, Debug, Default)]
