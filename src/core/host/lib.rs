@@ -61,5 +61,5 @@ pub use profile::{Bastion, Identity, KnownHosts, Profile, SshTarget, Timing};
 pub use proto::Failure;
 pub use proxy_command::expand_tokens;
 pub use refusal::Refusal;
-pub use secret::Secret;
+pub use secret::{Secret, redact};
 pub use text::{indented, lines, shown};

@@ -1,11 +1,12 @@
-//! Removes terminal control characters.
+//! Removes secrets and terminal control characters.
 //!
 //! Core prints diagnostics and log lines unescaped. Much of the text that they quote comes from
 //! other machines, and could otherwise colour, hide or overwrite the surrounding output.
 
-/// Replaces each control or invisible formatting character, except newlines, with a space.
+/// Redacts secrets, and replaces each control or invisible formatting character, except newlines,
+/// with a space.
 pub(crate) fn printable(text: &str) -> String {
-    text.replace(|character| character != '\n' && acts_on_terminal(character), " ")
+    secret::redact(text).replace(|character| character != '\n' && acts_on_terminal(character), " ")
 }
 
 fn acts_on_terminal(character: char) -> bool {

@@ -3,6 +3,8 @@
 //! It has no `Display` and is zeroed on drop. It can be compared and hashed, because connections
 //! are shared by their credentials.
 
+mod redact;
+
 use std::{
     fmt,
     hash::{Hash, Hasher},
@@ -10,6 +12,8 @@ use std::{
 
 use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
+
+pub use redact::redact;
 
 /// A secret string. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use super::{Rpc, decode, encode};
-use crate::tfplugin5::{self as wire, DynamicValue, FunctionError};
+use crate::{
+    printable::printable,
+    tfplugin5::{self as wire, DynamicValue, FunctionError},
+};
 
 /// An error message, and the index of the invalid argument if there is one.
 type Failure = (String, Option<i64>);
@@ -16,7 +19,7 @@ pub(super) async fn call(
         Ok(result) => wire::call_function::Response { result: Some(result), error: None },
         Err((text, function_argument)) => wire::call_function::Response {
             result: None,
-            error: Some(FunctionError { text, function_argument }),
+            error: Some(FunctionError { text: printable(&text), function_argument }),
         },
     }
 }

@@ -134,7 +134,7 @@ fn print(output: &Output) -> ExitCode {
 
 fn fail(text: &str, exit_code: u8) -> ExitCode {
     // There is nowhere to report a failed write to standard error.
-    let _ = io::stderr().write_all(text.as_bytes());
+    let _ = io::stderr().write_all(host::redact(text).as_bytes());
     ExitCode::from(exit_code)
 }
 
