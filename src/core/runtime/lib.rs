@@ -2,6 +2,7 @@
 
 #![allow(missing_docs, reason = "some names need no explanation")]
 
+pub mod cache;
 pub mod computed;
 pub mod diagnostics;
 pub mod executor;

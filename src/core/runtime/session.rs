@@ -1,11 +1,6 @@
 //! What all resources of one run share: connections, logins, and who is running.
 
-use std::{
-    env,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{env, sync::Arc, time::Duration};
 
 use aws_lc_rs::rand;
 use host::{Dial, HelperSource, Pool, SshTarget};
@@ -101,13 +96,4 @@ pub fn new_id() -> String {
     let mut bytes = [0; 8];
     rand::fill(&mut bytes).expect("the system provides random numbers");
     hex::encode(bytes)
-}
-
-/// `$XDG_CACHE_HOME/terraform-provider-etcd`, or the same under `~/.cache`.
-pub fn cache_directory() -> Option<PathBuf> {
-    let set = |name: &str| env::var_os(name).filter(|value| !value.is_empty());
-    set("XDG_CACHE_HOME")
-        .map(PathBuf::from)
-        .or_else(|| set("HOME").map(|home| Path::new(&home).join(".cache")))
-        .map(|base| base.join("terraform-provider-etcd"))
 }

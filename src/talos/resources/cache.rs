@@ -16,7 +16,7 @@ use talos_planner::VolumeKey;
 /// A failed operation on a local image file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("cannot locate the image cache: neither XDG_CACHE_HOME nor HOME is set")]
+    #[error("neither the cache directory nor the temporary directory is writable")]
     NoDirectory,
     /// An I/O error in the cache.
     #[error("accessing {path} failed", path = path.display())]
@@ -65,7 +65,7 @@ const JOURNAL: &str = "begun";
 /// The cache directory for one content key.
 fn directory(content: &str) -> Option<PathBuf> {
     let key = hex::encode(Sha256::digest(content.as_bytes()));
-    Some(runtime::session::cache_directory()?.join("images").join(&key[..32]))
+    Some(runtime::cache::directory()?.join("images").join(&key[..32]))
 }
 
 /// Records that an upload has started.

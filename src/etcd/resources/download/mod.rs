@@ -113,7 +113,7 @@ pub(crate) enum Error {
         source: std::io::Error,
     },
     /// The cache directory cannot be determined.
-    #[error("cannot locate the archive cache: neither XDG_CACHE_HOME nor HOME is set")]
+    #[error("neither the cache directory nor the temporary directory is writable")]
     NoCache,
 }
 
@@ -147,8 +147,13 @@ impl Error {
                  build, put a line with its SHA-256 and its name into a file, and set download {{ \
                  sha256sums = … }} to it."
             ),
-            Self::File { .. } | Self::Client(_) => String::new(),
-            Self::NoCache => "set download { cache = … }.".to_owned(),
+            Self::File { .. } => {
+                "check its permissions and its free space. If it is in the cache, \
+                                  you can set download { cache = … } to another directory."
+                    .to_owned()
+            }
+            Self::Client(_) => String::new(),
+            Self::NoCache => "set download { cache = … } to a writable directory.".to_owned(),
         }
     }
 }
@@ -193,7 +198,7 @@ impl Downloads {
     pub(crate) fn new(source: Source, cache: Option<PathBuf>) -> Self {
         Self {
             source,
-            cache: cache.or_else(runtime::session::cache_directory),
+            cache: cache.or_else(runtime::cache::directory),
             client: OnceCell::new(),
             transfers: Mutex::default(),
             delivery: Delivery::default(),
