@@ -14,6 +14,7 @@ mod cluster;
 mod contract;
 mod model;
 mod product;
+mod values;
 
 use tests::random;
 

@@ -37,15 +37,31 @@ pub fn normalize(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
+/// A value of one line, such as a host, a token or an access key, without the whitespace and the
+/// byte order mark that `file()`, `echo` and pasting leave around it.
+pub fn word(text: &str) -> &str {
+    text.trim_matches(|letter: char| letter.is_whitespace() || letter == BYTE_ORDER_MARK)
+}
+
+/// Like [`word`], for a password, in which spaces count.
+pub fn line(text: &str) -> &str {
+    text.trim_start_matches(BYTE_ORDER_MARK).trim_end_matches(['\r', '\n'])
+}
+
 /// Like [`normalize`], for keys and certificates. In PEM, it also trims the whitespace that pasting
-/// leaves around lines.
+/// leaves around lines, and corrects the label that keytool and certreq give a request.
 pub fn normalize_pem(text: &str) -> String {
     if !text.contains("-----BEGIN ") {
         return normalize(text);
     }
     let lines = text.split(if text.contains('\n') { '\n' } else { '\r' });
     let lines = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK).trim());
-    lines.collect::<Vec<_>>().join("\n")
+    let text = lines.collect::<Vec<_>>().join("\n");
+    // A private key is not copied again.
+    if text.contains(" NEW CERTIFICATE REQUEST-----") {
+        return text.replace(" NEW CERTIFICATE REQUEST-----", " CERTIFICATE REQUEST-----");
+    }
+    text
 }
 
 #[cfg(test)]

@@ -14,6 +14,8 @@ pub struct Problem {
     pub cause: String,
     /// What to do next; may be empty.
     pub hint: String,
+    /// See [`Problems::error_if_new`].
+    pub is_error_if_new: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,7 @@ impl Problem {
             summary: summary.into(),
             cause: cause.into(),
             hint: String::new(),
+            is_error_if_new: false,
         }
     }
 
@@ -112,6 +115,28 @@ impl Problems {
         cause: impl Into<String>,
     ) -> &mut Problem {
         self.push(Problem::warning(summary, cause).at(path))
+    }
+
+    /// Reports a wrong value that an earlier release accepted. It is a warning, which
+    /// [`Self::errors_since`] turns into an error unless the state has the same value.
+    pub fn error_if_new(
+        &mut self,
+        path: impl Into<Path>,
+        summary: impl Into<String>,
+        cause: impl Into<String>,
+    ) {
+        self.warning(path, summary, cause).is_error_if_new = true;
+    }
+
+    /// Like [`Self::errors`], with those of [`Self::error_if_new`] that `before` does not have.
+    #[must_use]
+    pub fn errors_since(mut self, before: &Self) -> Self {
+        for problem in &mut self.0 {
+            if problem.is_error_if_new && !before.0.contains(problem) {
+                problem.severity = Severity::Error;
+            }
+        }
+        self.errors()
     }
 
     /// Adds an error for each attribute that changes in the same apply as `what`, which needs a

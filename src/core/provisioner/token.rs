@@ -71,7 +71,10 @@ impl Signer {
     /// # Errors
     /// The password is wrong, or the key is unsupported.
     pub fn decrypt(encrypted_key: &str, password: &str) -> Result<Self, &'static str> {
-        Self::read(&jwe::open(encrypted_key, password.as_bytes())?)
+        // step ignores the whitespace at the end of a password file.
+        let open = |password: &str| jwe::open(encrypted_key, password.as_bytes());
+        let trimmed = Some(password.trim_end()).filter(|trimmed| *trimmed != password);
+        Self::read(&open(password).or_else(|why| open(trimmed.ok_or(why)?))?)
             .ok_or("its key is not a P-256 key")
     }
 

@@ -107,7 +107,8 @@ impl HttpConnector for Routes {
 /// The usable certificates of a file. A bundle of many may include some that rustls rejects.
 fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let unusable = |why: String| failed(format!("{BUNDLE_VARIABLE} is {}: {why}", path.display()));
-    let text = input::read_to_string(path, input::TEXT_FILE_BYTES)
+    let text = input::read(path, input::TEXT_FILE_BYTES)
+        .map(formats::text::decode)
         .map_err(|error| unusable(error.to_string()))?;
     let (text, mut accepted) = (normalize_pem(&text), RootCertStore::empty());
     let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())

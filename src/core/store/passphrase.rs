@@ -91,11 +91,11 @@ fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
 
 /// Decrypts the `identity` of a [`ProtectedKey`]. Returns the content of an identity file.
 pub async fn unlock_key(identity: String, passphrase: String) -> Result<String, Error> {
-    let unlocked = spawn_blocking(move || unlock(identity, passphrase)).await;
+    let unlocked = spawn_blocking(move || unlock(identity, &passphrase)).await;
     unlocked.map_err(|error| failed(Kind::Other, error.to_string()))?
 }
 
-fn unlock(identity: String, passphrase: String) -> Result<String, Error> {
+fn unlock(identity: String, passphrase: &str) -> Result<String, Error> {
     let mut unlocked = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
     let sealed = STANDARD.decode(&identity);
     let sealed = sealed.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
@@ -103,12 +103,19 @@ fn unlock(identity: String, passphrase: String) -> Result<String, Error> {
     if let Some(known) = unlocked.get(&key) {
         return Ok(known.clone());
     }
-    let mut scrypt = scrypt::Identity::new(passphrase.into());
-    scrypt.set_max_work_factor(WORK_FACTOR);
-    let opened = age::decrypt(&scrypt, &sealed).map_err(|error| match error {
-        DecryptError::DecryptionFailed => failed(Kind::WrongKey, "the passphrase is incorrect"),
-        error => failed(Kind::Damaged, error.to_string()),
-    })?;
+    let open = |passphrase: &str| {
+        let mut scrypt = scrypt::Identity::new(passphrase.to_owned().into());
+        scrypt.set_max_work_factor(WORK_FACTOR);
+        age::decrypt(&scrypt, &sealed)
+    };
+    // No backup has a passphrase with a line break, but one may start with a byte order mark.
+    let given = passphrase.trim_end_matches(['\r', '\n']);
+    let plain = Some(formats::text::line(given)).filter(|plain| *plain != given);
+    let opened =
+        open(given).or_else(|error| open(plain.ok_or(error)?)).map_err(|error| match error {
+            DecryptError::DecryptionFailed => failed(Kind::WrongKey, "the passphrase is incorrect"),
+            error => failed(Kind::Damaged, error.to_string()),
+        })?;
     let opened = String::from_utf8_lossy(&opened).into_owned();
     unlocked.insert(key, opened.clone());
     Ok(opened)
@@ -129,10 +136,11 @@ mod tests {
     fn only_the_passphrase_unlocks_the_key() {
         let key = protect(PASSPHRASE.to_owned(), 4).expect("a key");
         let unlock = |identity: &str, passphrase: &str| {
-            unlock(identity.to_owned(), passphrase.to_owned()).map_err(|error| error.kind)
+            unlock(identity.to_owned(), passphrase).map_err(|error| error.kind)
         };
         let identity = unlock(&key.identity, PASSPHRASE).expect("the identity");
         assert_eq!(check_identity(&identity, &[key.recipient]), Ok(()));
+        assert_eq!(unlock(&key.identity, &format!("{PASSPHRASE}\r\n")).as_ref(), Ok(&identity));
         assert_eq!(unlock(&key.identity, "another"), Err(Kind::WrongKey));
         assert_eq!(unlock(&key.identity[..40], PASSPHRASE), Err(Kind::Damaged));
     }
@@ -151,7 +159,7 @@ mod tests {
         let mut sealed = STANDARD.decode(key.identity).expect("base64");
         let factor = sealed.windows(3).position(|bytes| bytes == b" 4\n");
         sealed.insert(factor.expect("the stanza") + 1, b'2');
-        let refused = unlock(STANDARD.encode(sealed), PASSPHRASE.to_owned());
+        let refused = unlock(STANDARD.encode(sealed), PASSPHRASE);
         assert_eq!(refused.map_err(|error| error.kind), Err(Kind::Damaged));
     }
 

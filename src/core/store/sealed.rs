@@ -27,11 +27,17 @@ pub struct InvalidRecipient(String);
 
 fn recipients(texts: &[String]) -> Result<Vec<Box<dyn Recipient>>, InvalidRecipient> {
     let one = |text: &String| -> Result<Box<dyn Recipient>, InvalidRecipient> {
-        if text.to_uppercase().starts_with("AGE-SECRET-KEY-") {
+        if text.to_uppercase().contains("AGE-SECRET-KEY-") {
             // Never quote it, because it decrypts all backups.
             let why = "an entry is a secret key (AGE-SECRET-KEY-…), not a recipient. The key is \
                        now exposed in a configuration, so generate a new one and use its public \
                        key, which `age-keygen -y` prints";
+            return Err(InvalidRecipient(why.to_owned()));
+        }
+        // It may be a line of another kind of private key.
+        if !text.starts_with("age1") {
+            let why = "an entry is not an age recipient. Use the public key (age1…) that \
+                       `age-keygen` prints";
             return Err(InvalidRecipient(why.to_owned()));
         }
         #[expect(deprecated, reason = "Debian 12's age supports only X25519 recipients")]

@@ -26,4 +26,4 @@ pub mod pki;
 mod properties;
 pub mod release;
 
-pub use formats::{name, pin, quorum, revocation, system_user, text, timestamp};
+pub use formats::{digest, name, pin, quorum, revocation, system_user, text, timestamp};

@@ -147,11 +147,17 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     let name = name.map_err(|error| {
         Problem::error("Invalid name", sentence(&error.to_string())).at(Config::CLUSTER)
     })?;
-    let settings = config.s3.known().and_then(S3Place::valid).ok_or_else(|| {
+    let place = config.s3.known().ok_or_else(|| {
         let detail = "Add an s3 block with the same bucket and the same region or endpoint as the \
                       backup schedule.";
-        Problem::error("Missing or invalid s3 block", detail)
+        Problem::error("Missing s3 block", detail)
     })?;
+    let (mut found, mut problems) = (Problems::new(), Problems::new());
+    let settings = place.checked(&mut found);
+    problems.extend_in(Config::S3, found);
+    if let Some(error) = problems.errors().0.into_iter().next() {
+        return Err(error);
+    }
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
     let catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;

@@ -25,13 +25,20 @@ use crate::{
 const MODE: u32 = 0o755;
 
 /// Restores root ownership and mode 0755 on the binaries and on the directories that the helper
-/// created, and makes pre-existing parents traversable. Otherwise services that run as other users
+/// created, and makes pre-existing ones traversable. Otherwise services that run as other users
 /// could not start. Returns whether anything changed.
 pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed> {
     let ledger = Ledger::load(root)?;
     let ids = record::root_ids();
     let links = header.binaries.iter().flat_map(|binary| &binary.links);
-    let above = links.flat_map(|link| parents(&link.path));
+    // What is above a custom directory of links may belong to an application.
+    let above = links.flat_map(|link| {
+        let own = Path::new(&link.path).parent();
+        let is_ours =
+            move |path: &str| Some(Path::new(path)) == own || ["/opt", "/opt/bin"].contains(&path);
+        let ledger = &ledger;
+        parents(&link.path).filter(move |path| is_ours(path) || ledger.is_created(path))
+    });
     let directories: BTreeSet<&str> =
         above.chain(parents(&header.directory)).chain([header.directory.as_str()]).collect();
     let mut changed = false;

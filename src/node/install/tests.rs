@@ -135,6 +135,20 @@ fn repairs_the_modes_of_binaries_and_their_directories() {
 }
 
 #[test]
+fn secures_a_custom_directory_of_links_but_not_its_parent() {
+    let (host, archive) = (TestHost::new(), release());
+    let mut header = header(&archive, "etcd_cluster/a");
+    header.binaries[0].links[0].path = "/srv/app/bin/etcd-3.5.35".to_owned();
+    let paths = ["/srv/app", "/srv/app/bin"].map(|path| host.root().at(path));
+    for path in &paths {
+        fs::create_dir_all(path).expect("a directory");
+        fs::set_permissions(path, fs::Permissions::from_mode(0o700)).expect("a mode");
+    }
+    send(&host, &header, &archive).expect("installed");
+    assert_eq!(paths.map(|path| path.metadata().expect("there").mode() & 0o777), [0o700, 0o711]);
+}
+
+#[test]
 fn a_checksum_mismatch_leaves_nothing_behind() {
     let host = TestHost::new();
     let archive = release();

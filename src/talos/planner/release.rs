@@ -21,7 +21,8 @@ pub struct KubernetesVersion(Version);
 pub struct InvalidVersion(pub String, pub &'static str);
 
 fn read(text: &str, example: &'static str) -> Result<Version, InvalidVersion> {
-    let plain = text.strip_prefix('v').unwrap_or(text);
+    let plain = formats::text::word(text);
+    let plain = plain.strip_prefix('v').unwrap_or(plain);
     Version::parse(plain)
         .ok()
         // Build metadata needs a plus sign, which registry tags cannot contain.

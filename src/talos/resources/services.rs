@@ -6,8 +6,9 @@ use std::{
     time::Duration,
 };
 
-use formats::text::{decode, normalize_pem};
+use formats::text::{decode, normalize_pem, word};
 use model::{Attr, AttributeName, Problems};
+use planning::config::secret::check_password;
 use proxmox::{Fingerprint, Trust};
 use runtime::{diagnostics::sentence, ssh};
 use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
@@ -101,7 +102,8 @@ fn read_proxmox(
     diagnostics: &mut Problems,
 ) -> Option<proxmox::Settings> {
     let (place, block) = (TalosConfig::PROXMOX, configured.or_default());
-    let endpoint = given(&block.endpoint, "PROXMOX_VE_ENDPOINT");
+    let trimmed = |text: String| word(&text).to_owned();
+    let endpoint = given(&block.endpoint, "PROXMOX_VE_ENDPOINT").map(trimmed);
     if configured.is_null() && endpoint.is_none() {
         return None;
     }
@@ -111,12 +113,13 @@ fn read_proxmox(
         report_invalid(place, ProxmoxBlock::ENDPOINT, detail.to_owned(), diagnostics);
         return None;
     };
-    let token = given(&block.api_token, "PROXMOX_VE_API_TOKEN");
-    let user = given(&block.username, "PROXMOX_VE_USERNAME");
+    let token = given(&block.api_token, "PROXMOX_VE_API_TOKEN").map(trimmed);
+    let user = given(&block.username, "PROXMOX_VE_USERNAME").map(trimmed);
     let password = given(&block.password, "PROXMOX_VE_PASSWORD");
     let credentials = match (token, user, password) {
         (Some(token), _, _) => proxmox::Credentials::Token(host::Secret::new(token)),
         (None, Some(user), Some(password)) => {
+            check_password(place.member(ProxmoxBlock::PASSWORD), &password, diagnostics);
             proxmox::Credentials::UserPassword { user, password: host::Secret::new(password) }
         }
         // An endpoint in the environment without credentials is not an error until a resource needs
@@ -184,8 +187,10 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
     let secret = |text: &Attr<String>| text.cloned().map(host::Secret::new);
-    let credentials = match (secret(&block.token), block.username.cloned(), secret(&block.password))
-    {
+    let password = block.password.as_deref().unwrap_or_default();
+    check_password(place.member(FactoryBlock::PASSWORD), password, diagnostics);
+    let token = block.token.as_deref().map(|token| host::Secret::new(word(token)));
+    let credentials = match (token, block.username.cloned(), secret(&block.password)) {
         (Some(token), _, _) => Some(Credentials::Token(token)),
         (None, Some(user), Some(password)) => Some(Credentials::Basic { user, password }),
         (None, None, None) => None,

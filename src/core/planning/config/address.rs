@@ -41,6 +41,66 @@ pub fn is_name(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok() || (text.len() <= 253 && text.split('.').all(is_label))
 }
 
+/// A host without the whitespace around it, and without the brackets that an IPv6 address has in a
+/// URL.
+pub fn plain(text: &str) -> &str {
+    let text = formats::text::word(text);
+    let inner = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
+    inner.filter(|inner| inner.parse::<IpAddr>().is_ok()).unwrap_or(text)
+}
+
+/// What to write for a host that is given as another tool prints it: with a scheme, a user, a port
+/// or a prefix length.
+pub fn spelling(text: &str) -> Option<String> {
+    let mut removed = Vec::new();
+    let mut host = text;
+    if let Some((_, rest)) = host.split_once("://") {
+        host = rest.split('/').next().unwrap_or_default();
+        removed.push("the scheme");
+    }
+    if let Some((_, rest)) = host.rsplit_once('@') {
+        host = rest;
+        removed.push("the user");
+    }
+    if let Some((rest, _)) = host.split_once('/').filter(|(_, bits)| bits.parse::<u8>().is_ok()) {
+        host = rest;
+        removed.push("the prefix length");
+    }
+    let has_port = |(rest, port): &(&str, &str)| {
+        port.parse::<u16>().is_ok() && (!rest.contains(':') || rest.ends_with(']'))
+    };
+    if let Some((rest, _)) = host.rsplit_once(':').filter(has_port) {
+        host = rest;
+        removed.push("the port");
+    }
+    let host = plain(host);
+    (!removed.is_empty() && is_name(host))
+        .then(|| format!("Write \"{host}\", without {}.", removed.join(" and ")))
+}
+
+/// Whether a name consists of numbers only, and is not an address. No such name resolves.
+pub fn is_mistyped(text: &str) -> bool {
+    let is_numeric = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    is_numeric && text.contains('.') && text.parse::<IpAddr>().is_err()
+}
+
+/// The cause for a text that [`is_mistyped`].
+pub fn mistyped(text: &str) -> String {
+    format!("\"{text}\" is not an IP address: an IPv4 address has four numbers from 0 to 255.")
+}
+
+/// The cause for a text that is not [a name](is_name), with its right spelling if there is one.
+pub fn invalid(text: &str) -> String {
+    let without_dot = text.strip_suffix('.').filter(|name| is_name(name));
+    let without_dot = without_dot.map(|name| format!("Write \"{name}\", without the final dot."));
+    let trimmed = Some(plain(text)).filter(|name| is_name(name));
+    let trimmed = trimmed.map(|name| format!("Write \"{name}\", without whitespace or brackets."));
+    let advice = spelling(text).or(without_dot).or(trimmed).map(|advice| format!(" {advice}"));
+    let has_password = text.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
+    let text = if has_password { "…" } else { text };
+    format!("\"{text}\" is neither a DNS name nor an IP address.{}", advice.unwrap_or_default())
+}
+
 /// Why members cannot reach each other at this address; `None` if they can.
 pub fn unusable(address: IpAddr) -> Option<&'static str> {
     let link_local = match address {

@@ -27,6 +27,50 @@ pub fn milliseconds(text: &str) -> Option<u64> {
     Some(total)
 }
 
+/// A sentence, after a space, with the valid spelling of a duration that has days, a fraction,
+/// spaces or units in words. Empty for any other text.
+pub fn spelling(text: &str) -> String {
+    let Some(total) = lenient(text).filter(|total| *total > 0 && milliseconds(text).is_none())
+    else {
+        return String::new();
+    };
+    let parts = [
+        (total / 3_600_000, "h"),
+        (total / 60_000 % 60, "m"),
+        (total / 1000 % 60, "s"),
+        (total % 1000, "ms"),
+    ];
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    let spelled = parts.map(|(count, unit)| format!("{count}{unit}")).collect::<Vec<_>>().concat();
+    format!(" Write \"{spelled}\": the units are h, m, s and ms, after whole numbers.")
+}
+
+fn lenient(text: &str) -> Option<u64> {
+    let text: String = formats::text::word(text).split_whitespace().collect();
+    let (mut rest, mut total) = (text.as_str(), 0_u64);
+    while !rest.is_empty() {
+        let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
+        let (unit, tail) = tail.split_at(tail.bytes().take_while(u8::is_ascii_alphabetic).count());
+        // "M" may be a month.
+        let factor: u64 = match &*if unit == "M" { unit.to_owned() } else { unit.to_lowercase() } {
+            "ms" => 1,
+            "s" | "sec" | "second" | "seconds" => 1_000,
+            "m" | "min" | "minute" | "minutes" => 60_000,
+            "h" | "hr" | "hour" | "hours" => 3_600_000,
+            "d" | "day" | "days" => 24 * 3_600_000,
+            "w" | "week" | "weeks" => 7 * 24 * 3_600_000,
+            "y" | "year" | "years" => 365 * 24 * 3_600_000,
+            _ => return None,
+        };
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let scale = 10_u64.checked_pow(fraction.len().try_into().ok()?)?;
+        let scaled: u64 = format!("{whole}{fraction}").parse().ok()?;
+        total = total.checked_add(scaled.checked_mul(factor)? / scale)?;
+        rest = tail;
+    }
+    Some(total)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

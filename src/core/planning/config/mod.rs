@@ -6,6 +6,7 @@ pub mod duration;
 pub mod node;
 pub mod nodes;
 pub mod reports;
+pub mod secret;
 pub mod shell;
 pub mod suggestion;
 pub mod timeouts;

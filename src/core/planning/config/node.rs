@@ -145,13 +145,12 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
         None => (&config.host, NodeConfig::HOST),
     };
     let Ok(parsed) = text.parse::<IpAddr>() else {
-        let is_number = text.chars().all(|letter| letter.is_ascii_digit() || letter == '.');
-        let detail = if member == NodeConfig::ADDRESS {
+        let detail = if address::is_mistyped(text) {
+            address::mistyped(text)
+        } else if !address::is_name(text) {
+            address::invalid(text)
+        } else if member == NodeConfig::ADDRESS {
             format!("\"{text}\" is not an IP address. etcd listens on addresses, not on names.")
-        } else if is_number {
-            format!(
-                "\"{text}\" is not an IP address: an IPv4 address has four numbers from 0 to 255."
-            )
         } else {
             format!(
                 "Host \"{text}\" is a name, but etcd listens on an IP address: add address = \
@@ -188,17 +187,7 @@ fn unreachable_hint(config: &NodeConfig, member: AttributeName) -> String {
 
 /// Names are used in URLs, comma-separated lists and certificates.
 fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
-    if !address::is_name(&config.host) {
-        problems.error(
-            NodeConfig::path(key, NodeConfig::HOST),
-            "Invalid host",
-            format!(
-                "\"{}\" is neither a name nor an IP address. Set user and port as separate \
-                 attributes.",
-                config.host
-            ),
-        );
-    }
+    check_name(NodeConfig::path(key, NodeConfig::HOST), "Invalid host", &config.host, problems);
     if config.port.is_some_and(|port| !(1..=65_535).contains(&port)) {
         problems.error(
             NodeConfig::path(key, NodeConfig::PORT),
@@ -207,14 +196,13 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
         );
     }
     if let Some(advertise) = &config.advertise {
-        let unusable = advertise.parse().ok().and_then(address::unusable);
-        if !address::is_name(advertise) {
-            problems.error(
-                NodeConfig::path(key, NodeConfig::ADVERTISE),
-                "Invalid name",
-                format!("\"{advertise}\" is neither a name nor an IP address."),
-            );
-        } else if let Some(why) = unusable {
+        check_name(
+            NodeConfig::path(key, NodeConfig::ADVERTISE),
+            "Invalid name",
+            advertise,
+            problems,
+        );
+        if let Some(why) = advertise.parse().ok().and_then(address::unusable) {
             problems.error(
                 NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Members cannot reach this address",
@@ -228,13 +216,16 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
 /// Names for server certificates.
 pub fn check_sans(place: &Path, sans: &[String], problems: &mut Problems) {
     for san in sans {
-        if !address::is_name(san.strip_prefix("*.").unwrap_or(san)) {
-            problems.error(
-                place.clone(),
-                "Invalid name for a certificate",
-                format!("\"{san}\" is neither a DNS name nor an IP address."),
-            );
-        }
+        let name = san.strip_prefix("*.").filter(|name| address::is_name(name)).unwrap_or(san);
+        check_name(place.clone(), "Invalid name for a certificate", name, problems);
+    }
+}
+
+fn check_name(place: Path, summary: &str, text: &str, problems: &mut Problems) {
+    if !address::is_name(text) {
+        problems.error(place, summary, address::invalid(text));
+    } else if address::is_mistyped(text) {
+        problems.error_if_new(place, summary, address::mistyped(text));
     }
 }
 

@@ -12,6 +12,7 @@ use model::{Path, Problem, Problems, Type, Value, field::Field};
 
 pub use super::node::NODES;
 use super::{
+    address,
     node::{Node, NodeConfig},
     suggestion::nearest,
 };
@@ -28,6 +29,9 @@ pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("server_sans", "list of strings"),
     ("machine", "string"),
 ];
+
+/// The members that say which machine a node is.
+const IDENTITY: [&str; 3] = ["host", "address", "machine"];
 
 /// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never
 /// written back to it.
@@ -127,6 +131,23 @@ impl Nodes {
     /// identity is known only after that.
     pub fn uncertain(&self, prior: &Self) -> Vec<String> {
         uncertain(&prior.value, &self.value)
+    }
+
+    /// Those values of the nodes of `prior` that identify a machine, and are known only after
+    /// apply.
+    pub fn unknown_identities(&self, prior: &Self) -> Vec<String> {
+        if self.value.is_unknown() {
+            return vec![NODES.to_string()];
+        }
+        let of_node = |key: &String| {
+            let node = self.value.get(key);
+            if node.is_unknown() {
+                return vec![format!("{NODES}[{key:?}]")];
+            }
+            let unknown = IDENTITY.iter().filter(|name| node.get(name).is_unknown());
+            unknown.map(|name| format!("{NODES}[{key:?}].{name}")).collect()
+        };
+        prior.keys().flat_map(of_node).collect()
     }
 
     /// Replaces one node with that of `other`.
@@ -265,9 +286,10 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         Value::Number(number) => Some(number.as_str().to_owned()),
         _ => None,
     };
+    let host = || text().map(|text| address::plain(&text).to_owned());
     let place = match name {
         "host" => {
-            let Some(host) = text().filter(|host| !host.is_empty()) else {
+            let Some(host) = host().filter(|host| !host.is_empty()) else {
                 return false;
             };
             config.host = host;
@@ -279,7 +301,9 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         }
         "server_sans" => {
             let names = value.as_list().map(|list| {
-                list.iter().map(|name| name.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
+                list.iter()
+                    .map(|name| name.as_str().map(|name| address::plain(name).to_owned()))
+                    .collect::<Option<Vec<_>>>()
             });
             let Some(Some(names)) = names else {
                 return false;
@@ -294,7 +318,11 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         "machine" => &mut config.machine,
         _ => &mut config.host_key,
     };
-    *place = text();
+    *place = match name {
+        "address" | "advertise" => host(),
+        "user" => text().map(|user| formats::text::word(&user).to_owned()),
+        _ => text(),
+    };
     place.is_some()
 }
 
@@ -308,7 +336,7 @@ fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
         is_destroyed
             || config.is_unknown()
             || node.is_unknown()
-            || ["host", "address", "machine"].iter().any(|name| node.get(name).is_unknown())
+            || IDENTITY.iter().any(|name| node.get(name).is_unknown())
     };
     let uncertain = before.filter(is_uncertain);
     uncertain.map(|(key, _)| key.clone()).collect()

@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use model::{Attr, AttributeName, Model, Problems};
 
-use super::duration::milliseconds;
+use super::duration::{milliseconds, spelling};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -84,8 +84,10 @@ impl Timeouts {
         for operation in [Create, Read, Update, Delete] {
             let (name, minutes) = operation.attribute();
             if let Some(text) = self.configured(operation).filter(|text| positive(text).is_none()) {
-                let cause =
-                    format!("\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".");
+                let cause = format!(
+                    "\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".{}",
+                    spelling(text)
+                );
                 problems.error(Self::TIMEOUTS.member(name), "Invalid timeout", cause);
             }
         }

@@ -13,7 +13,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use host::{FirstUse, SshTarget};
+use host::{FirstUse, Identity, SshTarget};
 use model::{Problem, Problems};
 use planning::config::node::NodeConfig;
 
@@ -117,8 +117,22 @@ impl Logins {
     }
 }
 
+/// Whether a configured credential does not exist here, as in a job that is given no secrets.
+pub fn is_missing(identity: &Identity) -> bool {
+    match identity {
+        Identity::KeyFile { path, .. } => !path.exists(),
+        Identity::Agent { socket } => !socket.exists(),
+        Identity::Key { pem: secret, .. } | Identity::Password(secret) => {
+            secret.expose().trim().is_empty()
+        }
+        // It only signs with the keys of the files.
+        Identity::AgentSelection { .. } => true,
+    }
+}
+
 /// Expands a leading `~/` to the home directory.
 pub fn at_home(path: &str) -> PathBuf {
+    let path = formats::text::line(path);
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     match (path.strip_prefix("~/"), home) {
         (Some(rest), Some(home)) => FilePath::new(&home).join(rest),

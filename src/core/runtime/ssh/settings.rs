@@ -7,9 +7,15 @@ mod export;
 
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
+use formats::text::{line, word};
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, SshTarget};
 use model::{Attr, AttributeName, Path, Problem, Problems};
-use planning::config::{duration::milliseconds, node::NodeConfig};
+use planning::config::{
+    address,
+    duration::{self, milliseconds},
+    node::NodeConfig,
+    secret::check_password,
+};
 
 use super::{
     at_home,
@@ -69,11 +75,20 @@ impl Settings {
         let connect_timeout = block.connect_timeout.as_deref().and_then(|text| {
             let limit = milliseconds(text).filter(|limit| *limit > 0);
             if limit.is_none() {
-                let detail = format!("\"{text}\" is not a duration such as \"10s\".");
+                let detail = format!(
+                    "\"{text}\" is not a duration such as \"10s\".{}",
+                    duration::spelling(text)
+                );
                 error(Connection::CONNECT_TIMEOUT, "Invalid timeout", detail);
             }
             limit.map(Duration::from_millis)
         });
+        // sudo reads one line, and the helper would get the rest.
+        let sudo_password = block.sudo_password.as_deref().map(line);
+        if sudo_password.is_some_and(|password| password.contains('\n')) {
+            let detail = "It contains a line break, but sudo reads only one line.".to_owned();
+            error(Connection::SUDO_PASSWORD, "Invalid sudo password", detail);
+        }
         let proxy_command = block.proxy_command.as_deref();
         if let Some(Err(reason)) = proxy_command.map(check_proxy_command) {
             error(
@@ -87,19 +102,19 @@ impl Settings {
                           rename its block to jump_host.";
             error(Connection::BASTION, "Conflicting jump hosts", detail.to_owned());
         }
+        let config = block.config_file.as_deref().filter(|file| *file != "none");
         let mut jump_hosts = Vec::new();
         if let Some(bastion) = block.bastion.known() {
             let path = path.clone().member(Connection::BASTION);
-            jump_hosts.push(JumpHost::read(bastion, &path, diagnostics));
+            jump_hosts.push(JumpHost::read(bastion, config.is_some(), &path, diagnostics));
         }
         for (index, hop) in block.jump_host.elements().enumerate() {
             let path = path.clone().member(Connection::JUMP_HOST).index(index);
-            jump_hosts.push(JumpHost::read(hop, &path, diagnostics));
+            jump_hosts.push(JumpHost::read(hop, config.is_some(), &path, diagnostics));
         }
-        let config = block.config_file.as_deref().filter(|file| *file != "none");
         Self {
             login: Login::read(&block.login, path, diagnostics),
-            sudo_password: secret(&block.sudo_password),
+            sudo_password: sudo_password.map(Secret::new),
             connect_timeout,
             jump_hosts,
             proxy_command: proxy_command.map(str::to_owned),
@@ -132,13 +147,18 @@ impl Settings {
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
     pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
         let bad = |member: AttributeName, why: String| Problem::refusal(why, "").at(member);
+        let host = address::plain(&node.host);
+        // OpenSSH accepts a user, and any alias.
+        if self.config.is_none() && address::spelling(host).is_some() {
+            return Err(bad(NodeConfig::HOST, address::invalid(host)));
+        }
         let port =
             node.port.map(parse_port).transpose().map_err(|why| bad(NodeConfig::PORT, why))?;
         let host_key = node.host_key.as_deref().map(str::parse::<HostKey>).transpose();
         let host_key =
             host_key.map_err(|error| bad(NodeConfig::HOST_KEY, format!("It is {error}.")))?;
         let query = Query {
-            host: node.host.clone(),
+            host: host.to_owned(),
             user: node.user.clone().or_else(|| self.login.user.clone()),
             port: port.or(self.login.port),
             default_user: Some(DEFAULT_USER),
@@ -233,6 +253,15 @@ impl Settings {
 
 impl Login {
     fn read(block: &LoginConfig, path: &Path, diagnostics: &mut Problems) -> Self {
+        for (name, given) in
+            [(LoginConfig::PASSWORD, &block.password), (LoginConfig::PASSPHRASE, &block.passphrase)]
+        {
+            check_password(
+                path.clone().member(name),
+                given.as_deref().unwrap_or_default(),
+                diagnostics,
+            );
+        }
         let passphrase = secret(&block.passphrase);
         let file = block.private_key_file.as_deref().map(|file| Identity::KeyFile {
             path: at_home(file),
@@ -257,7 +286,7 @@ impl Login {
             .cloned()
             .map(|text| KnownHosts::Text { name: "known_hosts".to_owned(), text });
         Self {
-            user: block.user.cloned(),
+            user: block.user.as_deref().map(|user| word(user).to_owned()),
             port,
             keys: file.into_iter().chain(inline).collect(),
             passphrase,
@@ -318,7 +347,12 @@ impl Login {
 }
 
 impl JumpHost {
-    fn read(block: &JumpHostConfig, path: &Path, diagnostics: &mut Problems) -> Self {
+    fn read(
+        block: &JumpHostConfig,
+        has_config: bool,
+        path: &Path,
+        diagnostics: &mut Problems,
+    ) -> Self {
         let host_key = block.host_key.as_deref().and_then(|text| {
             let report = |error| {
                 let diagnostic = Problem::error("Invalid host key", format!("It is {error}."));
@@ -326,11 +360,12 @@ impl JumpHost {
             };
             text.parse::<HostKey>().map_err(report).ok()
         });
-        Self {
-            host: block.host.or_default(),
-            host_key,
-            login: Login::read(&block.login, path, diagnostics),
+        let host = address::plain(block.host.as_deref().unwrap_or_default()).to_owned();
+        if !has_config && address::spelling(&host).is_some() {
+            let place = path.clone().member(JumpHostConfig::HOST);
+            diagnostics.error(place, "Invalid host", address::invalid(&host));
         }
+        Self { host, host_key, login: Login::read(&block.login, path, diagnostics) }
     }
 }
 

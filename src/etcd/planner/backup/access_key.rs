@@ -1,6 +1,6 @@
 //! The AWS access key of a block, and the `kms_credentials` blocks.
 
-use formats::backup::Credentials;
+use formats::{backup::Credentials, text::word};
 use model::{Attr, Block, Model, Problems};
 
 /// Flatten it with [`AccessKey::described`].
@@ -45,8 +45,8 @@ impl AccessKey {
     /// The key, if both of its parts are known.
     pub fn credentials(&self) -> Option<Credentials> {
         Some(Credentials {
-            access_key_id: self.access_key_id.cloned()?,
-            secret_access_key: self.secret_access_key.cloned()?,
+            access_key_id: word(self.access_key_id.known()?).to_owned(),
+            secret_access_key: word(self.secret_access_key.known()?).to_owned(),
         })
     }
 

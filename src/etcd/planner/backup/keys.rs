@@ -1,6 +1,9 @@
 //! The attributes that select how backups are encrypted and compressed.
 
-use formats::backup::Compression;
+use formats::{
+    backup::Compression,
+    text::{normalize, word},
+};
 use model::{Attr, List, Model, Problems};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -45,6 +48,20 @@ pub(super) fn describe_kms_key(needs: &str) -> String {
 }
 
 impl Keys {
+    /// The entries of `recipients`. Each may be the text of a recipients file, or what `age-keygen`
+    /// prints.
+    pub fn recipients(&self) -> Vec<String> {
+        let entries = |text: &String| {
+            let text = normalize(text);
+            let lines = text.lines().map(|line| word(line).trim_start_matches("Public key: "));
+            let keys = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+            let keys: Vec<String> = keys.map(str::to_owned).collect();
+            // An entry without a key is an error, and must not shorten the list.
+            if keys.is_empty() { vec![text] } else { keys }
+        };
+        self.recipients.elements().flat_map(entries).collect()
+    }
+
     /// Parses `compression` and adds any error to `problems`.
     pub fn compression(&self, problems: &mut Problems) -> Compression {
         match self.compression.as_deref() {

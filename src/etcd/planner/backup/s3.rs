@@ -1,6 +1,6 @@
 //! The variants of the `s3` block. The paths of their problems are relative to the block.
 
-use formats::backup::S3;
+use formats::{backup::S3, text::word};
 use model::{Attr, AttributeName, Model, Problems};
 use planning::config::descriptions::AWS_CREDENTIALS;
 
@@ -97,15 +97,11 @@ impl S3Upload {
 }
 
 impl S3Place {
-    /// The settings, if they are valid.
-    pub fn valid(&self) -> Option<S3> {
-        let mut problems = Problems::new();
-        Some(self.checked(&mut problems)).filter(|_| !problems.has_errors())
-    }
-
     /// Applies the defaults and adds any errors to `problems`.
     pub fn checked(&self, problems: &mut Problems) -> S3 {
-        let bucket = self.bucket.or_default();
+        let trimmed = |value: &Attr<String>| value.as_deref().map(|text| word(text).to_owned());
+        let (bucket, endpoint) =
+            (trimmed(&self.bucket).unwrap_or_default(), trimmed(&self.endpoint));
         let plain =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-".contains(&byte);
         if !(3..=63).contains(&bucket.len()) || !bucket.bytes().all(plain) {
@@ -113,9 +109,11 @@ impl S3Place {
                 "\"{bucket}\" is not a valid bucket name. Use 3 to 63 lowercase letters, digits, \
                  dots and hyphens."
             );
-            problems.error(Self::BUCKET, "Invalid bucket", detail);
+            problems
+                .error(Self::BUCKET, "Invalid bucket", detail)
+                .hint(spell_bucket(&bucket).unwrap_or_default());
         }
-        let prefix = self.prefix.as_deref().unwrap_or_default().trim_matches('/');
+        let prefix = word(self.prefix.as_deref().unwrap_or_default()).trim_matches('/');
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
         if !prefix.bytes().all(plain) || prefix.contains("//") {
             let detail = format!(
@@ -124,7 +122,7 @@ impl S3Place {
             );
             problems.error(Self::PREFIX, "Invalid prefix", detail);
         }
-        if let Some(url) = self.endpoint.known() {
+        if let Some(url) = &endpoint {
             check_url(Self::ENDPOINT, url, problems);
         }
         if self.region.known().is_none() && self.endpoint.known().is_none() {
@@ -134,8 +132,8 @@ impl S3Place {
         S3 {
             bucket,
             prefix: if prefix.is_empty() { String::new() } else { format!("{prefix}/") },
-            region: self.region.cloned().unwrap_or_else(|| S3::DEFAULT_REGION.to_owned()),
-            endpoint: self.endpoint.cloned(),
+            region: trimmed(&self.region).unwrap_or_else(|| S3::DEFAULT_REGION.to_owned()),
+            endpoint,
             path_style: self.path_style.cloned().unwrap_or_else(|| self.endpoint.known().is_some()),
             ca_pem: self.ca_certificate.cloned(),
             ..S3::default()
@@ -171,6 +169,24 @@ impl ServerSideEncryption {
             }
         }
     }
+}
+
+/// The attributes for a bucket that is given as a URL or an ARN.
+fn spell_bucket(text: &str) -> Option<String> {
+    // Any other text may be a key, whose parts no redaction would recognize.
+    if !text
+        .bytes()
+        .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b":/._-".contains(&byte))
+    {
+        return None;
+    }
+    let place = text.strip_prefix("s3://").or_else(|| text.strip_prefix("arn:aws:s3:::"));
+    let place =
+        place.or_else(|| Some(text).filter(|text| text.contains('/') && !text.contains(':')))?;
+    Some(match place.trim_end_matches('/').split_once('/') {
+        Some((bucket, prefix)) => format!("Write bucket = {bucket:?} and prefix = {prefix:?}."),
+        None => format!("Write bucket = {:?}.", place.trim_end_matches('/')),
+    })
 }
 
 pub(super) fn check_url(place: AttributeName, url: &str, problems: &mut Problems) {

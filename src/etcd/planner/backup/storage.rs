@@ -1,6 +1,9 @@
 //! Where backups are written, and how they are encrypted.
 
-use formats::backup::{Compression, Credentials, Encryption, Kms, S3};
+use formats::{
+    backup::{Compression, Credentials, Encryption, Kms, S3},
+    text::word,
+};
 use model::{Attr, Block, Model, Path, Problems};
 use planning::config::descriptions::AWS_CREDENTIALS;
 
@@ -144,7 +147,7 @@ impl Storage {
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
     /// errors to `problems`.
     pub fn encryption(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
-        let (keys, recipients) = (&self.keys, self.keys.recipients.to_vec());
+        let (keys, recipients) = (&self.keys, self.keys.recipients());
         match (keys.kms_key_id.known(), recipients.is_empty(), !self.passphrase.is_null()) {
             (None, true, true) => Some(Encryption::Passphrase(None)),
             (None, false, false) => Some(Encryption::Recipients(recipients)),
@@ -152,7 +155,7 @@ impl Storage {
                 if let Some(url) = keys.kms_endpoint.known() {
                     check_url(Keys::KMS_ENDPOINT, url, problems);
                 }
-                let mut kms = Kms::of(key_id, keys.kms_endpoint.cloned(), s3);
+                let mut kms = Kms::of(word(key_id), keys.kms_endpoint.cloned(), s3);
                 kms.has_own_credentials = !self.kms_credentials.is_null();
                 match keys.kms_region.known() {
                     Some(region) if key_id.starts_with("arn:") && *region != kms.region => {

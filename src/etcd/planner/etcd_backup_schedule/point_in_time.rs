@@ -39,7 +39,10 @@ pub(super) fn read(
     let minutes =
         MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
     if minutes.is_none() {
-        let detail = "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.";
+        let detail = format!(
+            "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.{}",
+            duration::spelling(config.interval.as_deref().unwrap_or_default())
+        );
         problems.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
     }
     // The default never keeps data for longer than the retention block allows.

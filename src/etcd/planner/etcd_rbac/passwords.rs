@@ -1,6 +1,7 @@
 //! The write-only passwords. Only a configuration has them.
 
 use model::Problems;
+use planning::config::secret::check_password;
 
 use super::config::Config;
 
@@ -18,6 +19,7 @@ impl Config {
     pub fn check_passwords(&self, problems: &mut Problems) {
         for (name, user) in self.all_users().entries() {
             let (password, version) = (&user.password, &user.password_version);
+            check_password(self.user_path(name), password.as_deref().unwrap_or_default(), problems);
             let is_known = !password.is_unknown() && !version.is_unknown();
             let detail = if is_known && password.is_null() != version.is_null() {
                 format!(

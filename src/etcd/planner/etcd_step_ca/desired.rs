@@ -247,7 +247,10 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
             problems.error(
                 attribute,
                 "Invalid lifetime",
-                format!("\"{text}\" is not a duration such as \"{default}\"."),
+                format!(
+                    "\"{text}\" is not a duration such as \"{default}\".{}",
+                    duration::spelling(&text)
+                ),
             );
         }
         text

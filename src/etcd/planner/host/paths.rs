@@ -8,6 +8,23 @@ use crate::observation::facts::HostFacts;
 /// reboot.
 const UNUSABLE: [&str; 7] = ["/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc"];
 
+/// Whether a path is absolute and normalized, and needs no quoting in a unit or a command.
+pub(crate) fn is_plain(path: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    let is_plain = |part: &str| !matches!(part, "" | "." | "..") && part.chars().all(is_allowed);
+    path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain))
+}
+
+/// A sentence, after a space, with the plain form of a path that has stray slashes or whitespace.
+/// Empty for any other text.
+pub(crate) fn spelling(path: &str) -> String {
+    let parts =
+        formats::text::word(path).strip_prefix('/').into_iter().flat_map(|rest| rest.split('/'));
+    let plain: String =
+        parts.filter(|part| !matches!(*part, "" | ".")).flat_map(|part| ["/", part]).collect();
+    if is_plain(&plain) && plain != path { format!(" Write {plain:?}.") } else { String::new() }
+}
+
 /// Rejects paths that are not absolute and normalized, or that `who` cannot access. Returns whether
 /// the path is valid.
 pub(crate) fn check(
@@ -17,14 +34,11 @@ pub(crate) fn check(
     near: &str,
     problems: &mut Problems,
 ) -> bool {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
-    let is_path = path.starts_with('/')
-        && path.bytes().all(plain)
-        && path[1..].split('/').all(|part| !matches!(part, "" | "." | ".."));
-    if !is_path {
+    if !is_plain(path) {
         let detail = format!(
             "\"{path}\" must be a normalized absolute path of letters, digits, dots, hyphens and \
-             underscores."
+             underscores.{}",
+            spelling(path)
         );
         problems.error(attribute, "Invalid path", detail);
         return false;

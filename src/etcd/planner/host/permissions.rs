@@ -8,7 +8,7 @@ use crate::observation::facts::{FileFact, FileKind, HostFacts};
 
 /// Directories above binaries. Each may be a symlink, for which the helper reports the target's
 /// owner and mode if root owns the link.
-pub(super) const ABOVE_BINARIES: [&str; 5] =
+pub(crate) const ABOVE_BINARIES: [&str; 5] =
     ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
 
 /// Directories that `ProtectHome` and `PrivateTmp` hide from our units (systemd.exec(5)).

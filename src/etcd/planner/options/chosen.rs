@@ -100,8 +100,12 @@ impl Options {
         problems: &mut Problems,
     ) {
         let Some(literal) = option.value.literal(text) else {
-            let detail =
-                format!("{name} = \"{text}\" is not {}. {}", option.value.describe(), option.about);
+            let detail = format!(
+                "{name} = \"{text}\" is not {}.{} {}",
+                option.value.describe(),
+                option.value.spelling(text),
+                option.about
+            );
             problems.error(place, "Invalid value", detail);
             return;
         };

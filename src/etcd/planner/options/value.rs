@@ -113,6 +113,14 @@ impl Value {
         }
     }
 
+    /// See [`duration::spelling`].
+    pub(super) fn spelling(self, text: &str) -> String {
+        match self {
+            Self::Retention | Self::Duration(_) => duration::spelling(text),
+            _ => String::new(),
+        }
+    }
+
     /// Describes the limit that a value violates, if any.
     pub(super) fn exceeded(self, literal: &str) -> Option<String> {
         let number: i128 = literal.parse().ok()?;

@@ -146,7 +146,10 @@ pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Opti
         problems.error(
             LIFETIME,
             "Invalid lifetime",
-            format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
+            format!(
+                "\"{text}\" is not a duration between \"1h\" and \"26280h\".{}",
+                duration::spelling(text)
+            ),
         );
     }
     u32::try_from(allowed?).ok()

@@ -7,7 +7,7 @@ use runtime::diagnostics;
 /// Validates the recipients and the CA certificate.
 pub(crate) fn check(storage: &Storage) -> Problems {
     let mut problems = check_ca_certificate(&storage.s3.or_default().place);
-    let recipients = storage.keys.recipients.to_vec();
+    let recipients = storage.keys.recipients();
     if !recipients.is_empty()
         && let Err(error) = store::check_recipients(&recipients)
     {

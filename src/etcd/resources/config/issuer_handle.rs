@@ -9,6 +9,7 @@ use planner::{
         node::NodeConfig,
         nodes::Nodes,
     },
+    digest::fingerprint,
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
@@ -114,7 +115,10 @@ fn parse(handle: &IssuerHandle) -> Option<Handle> {
     let issuer = Issuer {
         name: Name::parse(handle.name.as_deref()?).ok()?,
         urls,
-        fingerprint: handle.root_fingerprint.cloned(),
+        fingerprint: handle
+            .root_fingerprint
+            .cloned()
+            .map(|text| fingerprint(&text).unwrap_or(text)),
         directory,
         port,
     };

@@ -112,7 +112,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
              https. Percent-encode special characters in the password.",
         );
     }
-    let (rehearsal, recipients) = (config.rehearsal.known(), storage.keys.recipients.to_vec());
+    let (rehearsal, recipients) = (config.rehearsal.known(), storage.keys.recipients());
     let cause = match &secrets.identity {
         _ if recipients.is_empty() || !storage.keys.recipients.is_wholly_known() => None,
         Some(identity) => store::check_identity(identity, &recipients)
@@ -163,6 +163,7 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
 /// Secrets of a configuration. Plans and states have none.
 pub(super) fn secrets(config: &Config) -> Secrets {
     let (ping, rehearsal) = (config.ping.or_default(), config.rehearsal.or_default());
+    let url = |url: &Attr<String>| url.as_deref().map(|url| planner::text::word(url).to_owned());
     Secrets {
         proxy: config.proxy.known().map(|proxy| Proxy {
             url: proxy.url.or_default(),
@@ -174,11 +175,11 @@ pub(super) fn secrets(config: &Config) -> Secrets {
         identity: rehearsal.identity.cloned(),
         passphrase: config.storage.passphrase(),
         protected_key: None,
-        rehearsal_url: ping.rehearsal_url.cloned(),
+        rehearsal_url: url(&ping.rehearsal_url),
         writing: config.storage.bucket_key(),
         deleting: config.retention.or_default().key.credentials(),
-        success_url: ping.success_url.cloned(),
-        failure_url: ping.failure_url.cloned(),
+        success_url: url(&ping.success_url),
+        failure_url: url(&ping.failure_url),
     }
 }
 

@@ -50,6 +50,7 @@ mod tests {
         let mut der = request.expect("a request").der().to_vec();
         let good = pem("CERTIFICATE REQUEST", &der);
         assert_eq!(parse(&good.replace('\n', "\r\n")), Ok(good.clone()));
+        assert_eq!(parse(&pem("NEW CERTIFICATE REQUEST", &der)), Ok(good.clone()));
         *der.last_mut().expect("a signature") ^= 1;
         for bad in [pem("CERTIFICATE REQUEST", &der), good + &key.serialize_pem(), String::new()] {
             assert!(parse(&bad).is_err(), "{bad}");

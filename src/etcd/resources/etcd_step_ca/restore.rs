@@ -22,21 +22,19 @@ pub(super) fn expected_root(desired: &Desired, config: &Config) -> Option<String
     desired.root_fingerprint.clone().or_else(|| configured_root(config))
 }
 
-/// Also accepts the form that OpenSSL prints.
 fn configured_root(config: &Config) -> Option<String> {
-    let fingerprint = config.restore.or_default().root_fingerprint.cloned()?;
-    Some(fingerprint.trim().replace(':', "").to_ascii_lowercase())
+    planner::digest::fingerprint(config.restore.known()?.root_fingerprint.known()?)
 }
 
 async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
     let fingerprint = expected_root(desired, config);
-    if let Some(configured) = configured_root(config) {
-        if configured.len() != 64 || !configured.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err(Error::Config(
+    if config.restore.or_default().root_fingerprint.known().is_some() {
+        let configured = configured_root(config).ok_or_else(|| {
+            Error::Config(
                 "restore.root_fingerprint must be a SHA-256 fingerprint of 64 hexadecimal digits"
                     .to_owned(),
-            ));
-        }
+            )
+        })?;
         if let Some(own) = fingerprint.as_ref().filter(|own| **own != configured) {
             return Err(Error::Config(format!(
                 "restore.root_fingerprint differs from the root in the state, {own}"

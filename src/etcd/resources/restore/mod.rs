@@ -182,10 +182,14 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         return local(block, from).await;
     }
     let s3 = block.source.s3.or_default();
-    let settings = s3
-        .place
-        .valid()
-        .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
+    let mut problems = Problems::new();
+    let settings = s3.place.checked(&mut problems);
+    if let Some(problem) = problems.errors().iter().next() {
+        return Err(Error::Config(format!(
+            "the restore.s3 block is invalid: {}",
+            problem.detail()
+        )));
+    }
     let credentials = s3.key.credentials();
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys::new(block, Some(&settings));

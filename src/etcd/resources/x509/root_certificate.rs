@@ -22,14 +22,15 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
     })
 }
 
-/// The fingerprint and PEM of `text`, if it is exactly one certificate.
+/// The fingerprint and PEM of `text`, if its only block is a certificate. OpenSSL writes a
+/// description above it.
 pub(crate) fn only(text: &str) -> Option<(String, String)> {
     let text = &planner::text::normalize_pem(text);
     let der = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
     let fingerprint = hex::encode(Sha256::digest(&der));
     rustls::RootCertStore::empty().add(der).ok()?;
     let pem = find(text, &fingerprint)?;
-    (pem.trim_end() == text.trim_matches('\n')).then_some((fingerprint, pem))
+    (text.matches("-----BEGIN ").count() == 1).then_some((fingerprint, pem))
 }
 
 /// Parses `trusted_roots`.
@@ -92,10 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn a_trusted_root_may_come_from_windows() {
+    fn a_trusted_root_may_come_from_windows_and_have_text_above_it() {
         let generated = rcgen::generate_simple_self_signed(Vec::new()).expect("a certificate");
         let pem = generated.cert.pem();
-        let saved = format!("\u{feff}{}", pem.replace('\n', "\r\n"));
+        let saved = format!(
+            "\u{feff}Bag Attributes\r\n    friendlyName: corp\r\n{}",
+            pem.replace('\n', "\r\n")
+        );
         assert_eq!(only(&saved).expect("a root").1, pem);
     }
 }

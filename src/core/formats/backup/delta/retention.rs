@@ -6,10 +6,7 @@ use super::{
     entry::{Entry, series},
     window::Chains,
 };
-use crate::backup::{
-    name::BackupName,
-    retention::{Listed, Owner},
-};
+use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expiry {

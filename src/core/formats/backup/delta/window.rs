@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::entry::{Entry, Kind, Timeline};
-use crate::backup::{
-    name::BackupName,
-    retention::{Listed, Owner},
-};
+use crate::backup::{listed::Listed, name::BackupName, retention::Owner};
 
 /// The listing of a cluster's folder of deltas.
 #[derive(Clone, Debug, Default)]

@@ -248,6 +248,10 @@ pub(super) fn unfinished_rotation(_: &View, state: &ClusterState<'_>, problems: 
     }
 }
 
+pub(super) fn directories(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    data_directories::check_ancestors(state, problems);
+}
+
 pub(super) fn disks(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
     data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), problems);
 }

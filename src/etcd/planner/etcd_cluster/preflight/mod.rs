@@ -88,6 +88,7 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::PlanChange], checks::planned_rotation),
     row(&[Stage::Change], checks::unfinished_rotation),
     row(WRITES, checks::disks),
+    row(WRITES, checks::directories),
     row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], ca_rotation::check_roots),
     // Authentication may have been disabled since the plan.
     row(WRITES, password_only::check),
@@ -117,6 +118,26 @@ mod tests {
         for stage in [Stage::PlanChange, Stage::Change, Stage::Read, Stage::Removal] {
             assert_eq!(diagnostics(stage, |_| {}), Vec::<String>::new(), "{stage:?}");
         }
+    }
+
+    #[test]
+    fn a_directory_of_another_user_above_bin_dir_is_an_error_only_when_new() {
+        let configured = desired(1).with(|next| next.directories.bin = "/srv/app/bin".to_owned());
+        let found = |stage, is_new: bool| {
+            let mut view = View::of(configured.clone(), observed(&configured));
+            let host = host_mut(&mut view.observed, "1");
+            let mut private = host.files["/opt/bin"].clone();
+            (private.user, private.mode) = ("app".to_owned(), 0o700);
+            host.files.insert("/srv/app".to_owned(), private);
+            if is_new {
+                view.desired.id.clear();
+            }
+            let problems = check(stage, &view).0.into_iter();
+            let mut own = problems.filter(|problem| problem.summary.starts_with("/srv/app on"));
+            own.next().map(|problem| problem.is_error())
+        };
+        assert_eq!(found(Stage::PlanCreation, true), Some(true));
+        assert_eq!(found(Stage::PlanChange, false), Some(false));
     }
 
     #[test]

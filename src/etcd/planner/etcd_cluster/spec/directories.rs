@@ -4,8 +4,15 @@ use std::path::Path;
 
 use model::{AttributeName, Problems};
 
-use super::{Spec, config::Config, disks::is_plain_path};
-use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey};
+use super::{Spec, config::Config};
+use crate::{
+    etcd_cluster::names,
+    host::{
+        paths,
+        permissions::{ABOVE_BINARIES, PUBLIC},
+    },
+    name::NodeKey,
+};
 
 /// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things
 /// there.
@@ -70,10 +77,11 @@ impl Directories {
                 format!(
                     "A takeover moves the members to the default directories. Remove {attribute}."
                 )
-            } else if !is_plain_path(path) {
+            } else if !paths::is_plain(path) {
                 format!(
                     "{path:?} must be an absolute path of letters, digits, '-', '_' and '.', \
-                     without a trailing slash."
+                     without a trailing slash.{}",
+                    paths::spelling(path)
                 )
             } else if let Some(top) = UNUSABLE.iter().find(|top| Path::new(path).starts_with(top)) {
                 format!("A member cannot keep these files under {top}. Choose another directory.")
@@ -87,6 +95,21 @@ impl Directories {
 }
 
 impl Spec {
+    /// The directories above the custom ones, each with its attribute. They are checked, and never
+    /// changed. Those that the provider secures anyway are left out.
+    pub fn ancestors_of_directories(&self) -> Vec<(AttributeName, &str)> {
+        let custom = self.directories.other_than(&Directories::default());
+        let above = custom
+            .iter()
+            .flat_map(|(attribute, path)| paths::parents(path).map(|parent| (*attribute, parent)));
+        let is_secured = |path: &str| {
+            ABOVE_BINARIES.contains(&path)
+                || names::DIRECTORIES.iter().any(|(own, _)| *own == path)
+                || custom.iter().any(|(_, own)| *own == path)
+        };
+        above.filter(|(_, path)| !is_secured(path)).collect()
+    }
+
     /// The directories that a host needs, with their modes. Other resources may use them too.
     pub fn shared_directories(&self) -> Vec<(&str, u32)> {
         let mut all = names::DIRECTORIES.to_vec();

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::config::Config;
 use crate::{
     etcd_cluster::names,
+    host::paths,
     name::{Name, NodeKey},
     observation::facts::HostFacts,
 };
@@ -33,20 +34,13 @@ impl Default for Disks {
     }
 }
 
-/// Whether a path is absolute, and needs no quoting in a unit or a command.
-pub(super) fn is_plain_path(path: &str) -> bool {
-    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-    let is_plain = |part: &str| !matches!(part, "" | "." | "..") && part.chars().all(is_allowed);
-    path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain))
-}
-
 impl Disks {
     /// Reads `data_dir` and `wal_dir`.
     pub(crate) fn read(data: Option<&str>, wal: Option<&str>, problems: &mut Problems) -> Self {
         let disks =
             Self { data: data.unwrap_or(names::HOME).to_owned(), wal: wal.map(str::to_owned) };
         for (attribute, path) in disks.by_attribute() {
-            let why = if !is_plain_path(path) {
+            let why = if !paths::is_plain(path) {
                 "must be an absolute path of letters, digits, '-', '_' and '.', without a trailing \
                  slash"
                     .to_owned()
@@ -57,11 +51,9 @@ impl Disks {
             } else {
                 continue;
             };
-            problems.error(
-                attribute,
-                "Invalid directory",
-                format!("{path:?} {why}. Use a path such as \"/srv/etcd\"."),
-            );
+            let advice = Some(paths::spelling(path)).filter(|advice| !advice.is_empty());
+            let advice = advice.as_deref().unwrap_or(" Use a path such as \"/srv/etcd\".");
+            problems.error(attribute, "Invalid directory", format!("{path:?} {why}.{advice}"));
         }
         disks
     }

@@ -89,8 +89,7 @@ fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
         };
         let bytes = input::read(path, input::TEXT_FILE_BYTES)
             .map_err(|error| format!("reading {path} failed: {error}"))?;
-        let content = String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8 text"))?;
-        Ok(Attr::from(content.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])))
+        Ok(Attr::from(planner::text::line(&planner::text::decode(bytes))))
     };
     let place = S3Place {
         bucket: arguments.bucket.clone().into(),

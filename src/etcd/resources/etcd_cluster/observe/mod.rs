@@ -402,7 +402,8 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
         plain(names::VENDOR_TMPFILES.to_owned()),
     ];
     queries.extend(data(desired, key));
-    queries.extend(desired.disks.ancestors().map(|(_, path)| plain(path.to_owned())));
+    let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());
+    queries.extend(ancestors.map(|(_, path)| plain(path.to_owned())));
     queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
     let directories = desired.shared_directories().into_iter().map(|(path, _)| path.to_owned());
     let mut of_binaries = names::binary_directories(&desired.version);

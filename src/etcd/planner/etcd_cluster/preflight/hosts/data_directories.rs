@@ -1,6 +1,6 @@
-//! Checks of `data_dir` and `wal_dir`.
+//! Checks of `data_dir`, `wal_dir` and the other configurable directories.
 
-use model::Problems;
+use model::{Problems, Severity};
 
 use crate::{
     config::node::NODES,
@@ -9,7 +9,7 @@ use crate::{
         state::cluster::ClusterState,
     },
     host::disk_space,
-    observation::facts::FileKind,
+    observation::facts::{FileFact, FileKind},
 };
 
 /// Refuses a change of directories that is impossible or is combined with another change.
@@ -76,10 +76,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
             let Some(found) = host.files.get(path) else {
                 continue;
             };
-            if found.kind != FileKind::Directory
-                || found.user != "root"
-                || found.mode & 0o023 != 0o001
-            {
+            if !is_secure(found) {
                 problems
                     .error(
                         attribute,
@@ -92,6 +89,42 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
                         "Choose another directory, or run `chown root {path} && chmod 755 {path}` \
                          on the host."
                     ));
+            }
+        }
+    }
+}
+
+/// Whether only root can write to a directory, and all users can traverse it.
+fn is_secure(found: &FileFact) -> bool {
+    found.kind == FileKind::Directory && found.user == "root" && found.mode & 0o023 == 0o001
+}
+
+/// Reports what is above `bin_dir`, `config_dir` and `certificate_dir`, and belongs to someone
+/// else. It is an error only for a new cluster.
+pub(crate) fn check_ancestors(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    for (key, node) in &desired.nodes {
+        let Some(host) = state.host(key) else { continue };
+        for (attribute, path) in desired.ancestors_of_directories() {
+            // As `/usr/local` is on ostree systems.
+            let is_roots_link =
+                |found: &FileFact| found.kind == FileKind::Link && found.user == "root";
+            if host.files.get(path).is_none_or(|found| is_secure(found) || is_roots_link(found)) {
+                continue;
+            }
+            let problem = problems.error(
+                attribute,
+                format!("{path} on {} is unsafe above {attribute}", node.host),
+                "It must be a directory that only root can write to and all users can traverse. \
+                 Otherwise another user could replace the member's files, or the member could not \
+                 read them. The provider does not change it.",
+            );
+            problem.hint(format!(
+                "Choose another {attribute}, or run `chown root {path} && chmod 755 {path}` on the \
+                 host if nothing else depends on its owner and mode."
+            ));
+            if !desired.id.is_empty() {
+                problem.severity = Severity::Warning;
             }
         }
     }
