@@ -44,6 +44,12 @@ fn in_parallel<T: Sync, R: Send>(inputs: &[T], work: impl Fn(&T) -> R + Sync) ->
     })
 }
 
+/// The first of the seeds that the gate of no earlier release has run.
+fn first_seed_of_release() -> u64 {
+    let version = semver::Version::parse(env!("CARGO_PKG_VERSION")).expect("a version");
+    ((version.major * 100 + version.minor) * 100 + version.patch) * 100_000
+}
+
 fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
     run_seeds_from(0, runs, run);
 }
@@ -159,7 +165,13 @@ fn a_retried_full_restart_stops_no_member_again() {
 }
 
 mod soak {
-    use super::{cluster, run_seeds, run_seeds_from};
+    use super::{cluster, first_seed_of_release, run_seeds, run_seeds_from};
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn seeds_of_this_release_pass() {
+        run_seeds_from(first_seed_of_release(), 2000, cluster::random_faults);
+    }
 
     #[test]
     #[ignore = "runs in `cargo lab soak`"]

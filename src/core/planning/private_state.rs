@@ -21,9 +21,9 @@ pub struct TooNew(pub u32);
 struct Stored<'a, T, C> {
     format: u32,
     observed: &'a T,
-    /// Only in planned private state. Releases that do not know the field ignore it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    consent: Option<&'a C>,
+    /// Only in planned private state. Releases that do not know a field ignore it.
+    #[serde(flatten)]
+    planned: Option<&'a C>,
 }
 
 #[derive(Deserialize)]
@@ -41,9 +41,9 @@ pub fn store<T: Serialize>(observed: &T) -> Vec<u8> {
     store_with(observed, None::<&()>)
 }
 
-/// Encodes facts together with the consent of a plan.
-pub fn store_with<T: Serialize, C: Serialize>(observed: &T, consent: Option<&C>) -> Vec<u8> {
-    let stored = Stored { format: FORMAT, observed, consent };
+/// Encodes facts together with what a plan passes to its apply.
+pub fn store_with<T: Serialize, C: Serialize>(observed: &T, planned: Option<&C>) -> Vec<u8> {
+    let stored = Stored { format: FORMAT, observed, planned };
     let text = serde_json::to_vec(&stored).expect("facts serialize to JSON");
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(&text).and_then(|()| encoder.finish()).expect("writing to memory cannot fail")
@@ -62,14 +62,9 @@ pub fn load<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, TooNew> {
     }
 }
 
-/// The consent in planned private state; empty if there is none.
-pub fn load_consent<C: DeserializeOwned + Default>(bytes: &[u8]) -> C {
-    #[derive(Deserialize)]
-    struct Planned<C> {
-        consent: C,
-    }
-    let planned = inflate(bytes).and_then(|text| serde_json::from_slice::<Planned<C>>(&text).ok());
-    planned.map(|planned| planned.consent).unwrap_or_default()
+/// What a plan has passed to its apply; the default if there is nothing.
+pub fn load_planned<C: DeserializeOwned + Default>(bytes: &[u8]) -> C {
+    inflate(bytes).and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 
 fn inflate(bytes: &[u8]) -> Option<Vec<u8>> {

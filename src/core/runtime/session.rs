@@ -17,8 +17,8 @@ pub struct Session {
     pub logins: Logins,
     /// Whether hosts may pass the helper to each other.
     relays_helper: bool,
-    /// False for the simulation's model hosts, which do not boot.
-    pub waits_for_boot: bool,
+    /// False for the simulation's model hosts, which do not boot and need no login.
+    pub uses_ssh: bool,
     /// Identifies this run in locks and logs on the hosts.
     pub operator: String,
     /// The user and working directory, for the hosts' journals.
@@ -43,7 +43,7 @@ impl Session {
         let user = user();
         let operator = operator(&user);
         Self {
-            waits_for_boot: dial.is_none(),
+            uses_ssh: dial.is_none(),
             pool: match dial {
                 Some(dial) => Pool::over(dial, &operator),
                 None => Pool::new(helpers, &operator),

@@ -156,6 +156,30 @@ fn attributes() -> impl Iterator<Item = (AttributeName, &'static EtcdOption)> {
     OPTIONS.iter().filter_map(attribute)
 }
 
+/// The options of timing, logging and request limits. Reverting one loses no data and widens no
+/// access, unlike the quota, the compaction, TLS or authentication.
+const REVERTIBLE: [&str; 19] = [
+    "heartbeat-interval",
+    "election-timeout",
+    "initial-election-tick-advance",
+    "snapshot-count",
+    "snapshot-catchup-entries",
+    "log-outputs",
+    "log-level",
+    "log-format",
+    "metrics",
+    "warning-apply-duration",
+    "warning-unary-request-duration",
+    "max-request-bytes",
+    "max-txn-ops",
+    "max-concurrent-streams",
+    "grpc-keepalive-min-time",
+    "grpc-keepalive-interval",
+    "grpc-keepalive-timeout",
+    "watch-progress-notify-interval",
+    "backend-batch-interval",
+];
+
 /// Whether only the first start of a member reads the option.
 pub(crate) fn is_for_first_start(name: &str) -> bool {
     OPTIONS.iter().any(|option| option.name == name && !option.needs_restart)

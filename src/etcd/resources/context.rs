@@ -3,10 +3,13 @@
 use std::{
     collections::{BTreeSet, HashMap},
     ops::Deref,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
-use host::{HostKey, Secret};
+use host::{HostKey, Secret, SshTarget};
 use model::Problem;
 use planner::{pki::certificate::Certificate, release::checksums::Archives};
 use provisioner::token::Signer;
@@ -23,6 +26,11 @@ pub(crate) struct Context {
     pub(crate) downloads: Downloads,
     /// Expected checksums of the release archives.
     pub(crate) archives: Archives,
+    /// `state_name`; empty if it is not set.
+    pub(crate) state_name: String,
+    /// Whether Core has read a resource. It does not with `-refresh=false`, nor when it plans again
+    /// during an apply.
+    pub(crate) has_refreshed: AtomicBool,
     /// The resources that this run has planned or created.
     pub(crate) names: Names,
     /// The objects in the state that this run has encountered.
@@ -32,6 +40,19 @@ pub(crate) struct Context {
     pub(crate) signers: Signers,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
+}
+
+impl Context {
+    /// Whether a plan leaves this host unobserved instead of failing, as for a pull request: it has
+    /// refreshed nothing, and has no credential for the host. With an empty state, Core does not
+    /// refresh either, so a key that is named must then exist.
+    pub(crate) fn is_preview(&self, target: &SshTarget) -> bool {
+        let identities = &target.profile.identities;
+        self.uses_ssh
+            && !self.has_refreshed.load(Ordering::Relaxed)
+            && identities.iter().all(runtime::ssh::is_missing)
+            && (identities.is_empty() || !self.in_state.is_empty())
+    }
 }
 
 /// The phase in which a name is reserved. They are separate because Core plans a creation again

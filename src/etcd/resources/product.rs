@@ -1,6 +1,6 @@
 //! What the provider registers for etcd.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
 use model::Problems;
 use runtime::{session::Session, ssh::at_home};
@@ -14,7 +14,7 @@ use crate::{
     context::{Context, Names, Shared, Signers},
     download::{
         Delivery, Downloads,
-        settings::{EtcdConfig, read_archives, read_delivery, read_source},
+        settings::{EtcdConfig, read_archives, read_delivery, read_source, read_state_name},
     },
     etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
@@ -64,6 +64,8 @@ impl Etcd {
                 downloads: Downloads::new(read_source(download), cache)
                     .with_delivery(read_delivery(download, diagnostics)),
                 archives: read_archives(download, diagnostics),
+                state_name: read_state_name(config),
+                has_refreshed: AtomicBool::new(false),
                 names: Names::default(),
                 in_state: InState::default(),
                 wrong_keys: Mutex::default(),

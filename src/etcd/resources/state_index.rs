@@ -37,6 +37,11 @@ impl InState {
         }
     }
 
+    /// Whether Core has shown no object so far.
+    pub(crate) fn is_empty(&self) -> bool {
+        held(&self.objects).is_empty()
+    }
+
     /// Whether an object in the state has this ID.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.get(id).is_some()

@@ -27,6 +27,8 @@ struct Entry {
     by: String,
     started_ms: i64,
     phase: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    state_name: String,
 }
 
 fn path(root: &Root, owner: &str) -> PathBuf {
@@ -54,7 +56,7 @@ pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
         )
         .hint("Apply the same configuration again to finish it."));
     }
-    let JournalEntry { owner, id, fingerprint, by, started_ms, phase } = entry;
+    let JournalEntry { owner, id, fingerprint, by, started_ms, phase, state_name } = entry;
     let written_by = record::VERSION.to_owned();
     let started_ms = match started_ms {
         0 => clock::now_ms(),
@@ -62,7 +64,17 @@ pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
     };
     record::write(
         &path,
-        &Entry { format: FORMAT, written_by, owner, id, fingerprint, by, started_ms, phase },
+        &Entry {
+            format: FORMAT,
+            written_by,
+            owner,
+            id,
+            fingerprint,
+            by,
+            started_ms,
+            phase,
+            state_name,
+        },
     )
 }
 
@@ -93,8 +105,8 @@ pub(crate) fn all(root: &Root) -> Result<Vec<JournalEntry>, Failed> {
         if let Some(entry) =
             complete.then(|| record::read::<Entry>(&path, FORMAT)).transpose()?.flatten()
         {
-            let Entry { owner, id, fingerprint, by, started_ms, phase, .. } = entry;
-            found.push(JournalEntry { owner, id, fingerprint, by, started_ms, phase });
+            let Entry { owner, id, fingerprint, by, started_ms, phase, state_name, .. } = entry;
+            found.push(JournalEntry { owner, id, fingerprint, by, started_ms, phase, state_name });
         }
     }
     found.sort_by(|left, right| left.owner.cmp(&right.owner));
@@ -113,6 +125,7 @@ mod tests {
             by: "tofu apply by ops".to_owned(),
             started_ms: 1,
             phase: "begun".to_owned(),
+            state_name: "production".to_owned(),
         }
     }
 

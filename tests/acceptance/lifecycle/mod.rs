@@ -2,6 +2,7 @@
 
 pub(crate) mod bad_input;
 pub(crate) mod builds;
+pub(crate) mod ci;
 pub(crate) mod killed;
 pub(crate) mod ownership;
 pub(crate) mod plans;

@@ -11,9 +11,9 @@ use tokio::time::timeout;
 use super::{
     Cli, Plan, State, depth,
     plan::change,
-    process::{ApplyError, errors, start},
+    process::{ApplyError, errors},
     resource, store,
-    values::{evaluate, schema},
+    values::{evaluate, kind, schema},
 };
 
 /// The start of the errors that Core calls a bug in the provider.
@@ -21,6 +21,7 @@ pub(crate) const INCONSISTENT: &str = "Provider produced inconsistent";
 
 struct Apply<'a> {
     provider: EtcdProvider,
+    cli: &'a Cli,
     plan: &'a Plan,
     state: RefCell<&'a mut State>,
 }
@@ -36,7 +37,7 @@ impl Cli {
     ) -> Result<(), ApplyError> {
         state.clone_from(&plan.refreshed);
         let apply =
-            Apply { provider: start(&self.network).await, plan, state: RefCell::new(state) };
+            Apply { provider: self.start().await, cli: self, plan, state: RefCell::new(state) };
         timeout(kill_after.unwrap_or(Duration::MAX), Box::pin(apply.run()))
             .await
             .unwrap_or(Err(ApplyError::Killed))
@@ -82,10 +83,15 @@ impl Apply<'_> {
             .map(|(address, object)| (address.clone(), object.values.clone()))
             .collect();
         let config = evaluate(schema(address), &self.plan.configuration[address], &scope);
-        let (change, diagnostics) = change(&*resource, address, prior.as_ref(), config).await;
+        let (mut change, diagnostics) = change(&*resource, address, prior.as_ref(), config).await;
         errors(&diagnostics).map_err(|error| error.at(address))?;
         let planned = change.planned.clone();
         consistent(address, "final plan", &refines_plan(&self.plan.changes[address], &planned))?;
+        if let Some((name, value)) =
+            self.cli.ignored.clone().filter(|_| kind(address) == "etcd_cluster")
+        {
+            change.config.set(name, value);
+        }
         let outcome = match prior {
             Some(_) if planned == change.prior => return Ok(()),
             Some(_) => resource.update(change).await,

@@ -15,7 +15,7 @@ use tf_plugin::provider::{Current, Import, Outcome, Provider, Resource};
 
 pub(crate) use apply::INCONSISTENT;
 pub(crate) use plan::Plan;
-use process::{ApplyError, errors, start};
+use process::{ApplyError, errors, start_named};
 
 use crate::model::{network::Network, world::Shared};
 
@@ -74,11 +74,19 @@ fn store(
 
 pub(crate) struct Cli {
     pub(crate) network: Arc<Network>,
+    /// The provider's `state_name`.
+    pub(crate) state_name: Option<&'static str>,
+    /// An argument of the cluster in `ignore_changes`. Only an apply receives this value.
+    pub(crate) ignored: Option<(&'static str, Value)>,
 }
 
 impl Cli {
     pub(crate) fn new(world: &Shared) -> Self {
-        Self { network: Network::new(world) }
+        Self { network: Network::new(world), state_name: None, ignored: None }
+    }
+
+    async fn start(&self) -> EtcdProvider {
+        start_named(&self.network, self.state_name).await
     }
 
     pub(crate) async fn import(
@@ -88,7 +96,7 @@ impl Cli {
         address: &str,
         id: &str,
     ) -> Result<(), ApplyError> {
-        let resource = resource(&start(&self.network).await, address);
+        let resource = resource(&self.start().await, address);
         let depth = depth(configuration, address);
         store(state, address, depth, resource.import(Import::Id(id.to_owned())).await)?;
         let outcome = resource.read(state[address].current()).await;

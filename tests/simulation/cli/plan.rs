@@ -7,7 +7,7 @@ use tf_plugin::provider::{Change, Resource};
 
 use super::{
     Cli, Configuration, Object, State, depth,
-    process::{ApplyError, errors, start},
+    process::{ApplyError, errors},
     resource, store,
     values::{Scope, evaluate, proposed, received, schema},
 };
@@ -28,6 +28,11 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.destroyed.is_empty()
+    }
+
+    /// Gives the apply the values that were unknown.
+    pub(crate) fn with_known(self, configuration: &Configuration) -> Self {
+        Self { configuration: configuration.clone(), ..self }
     }
 
     /// The steps that it announces for a resource.
@@ -114,7 +119,7 @@ impl Cli {
         state: &State,
         replaced: &[String],
     ) -> Result<Plan, ApplyError> {
-        let provider = start(&self.network).await;
+        let provider = self.start().await;
         let mut plan = Plan {
             configuration: configuration.clone(),
             refreshed: state.clone(),

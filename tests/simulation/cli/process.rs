@@ -79,6 +79,10 @@ pub(crate) fn errors(diagnostics: &Problems) -> Result<(), ApplyError> {
 
 /// Starts and configures a provider instance.
 pub(crate) async fn start(network: &Arc<Network>) -> EtcdProvider {
+    start_named(network, None).await
+}
+
+pub(super) async fn start_named(network: &Arc<Network>, state_name: Option<&str>) -> EtcdProvider {
     let provider = EtcdProvider::over(network.clone());
     let directory = archives();
     let path = |path: PathBuf| Value::string(path.display().to_string());
@@ -86,7 +90,12 @@ pub(crate) async fn start(network: &Arc<Network>) -> EtcdProvider {
         ("mirror", path(directory.clone())),
         ("sha256sums", path(directory.join("SHA256SUMS"))),
     ]);
-    let diagnostics = provider.configure(Value::object([("download", download)])).await;
+    let diagnostics = provider
+        .configure(Value::object([
+            ("download", download),
+            ("state_name", Value::optional_string(state_name)),
+        ]))
+        .await;
     assert_eq!(errors(&diagnostics), Ok(()));
     provider
 }

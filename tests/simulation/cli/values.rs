@@ -8,6 +8,9 @@ use provider::EtcdProvider;
 use serde_json::Value as Json;
 use tf_plugin::provider::Provider;
 
+/// A literal that stands for a value that is known only after apply.
+pub(crate) const UNKNOWN: &str = "(known after apply)";
+
 /// The values that references can see, by address.
 pub(super) type Scope = BTreeMap<String, Value>;
 
@@ -61,6 +64,7 @@ fn literal(json: &Json) -> Value {
         Json::Null => Value::Null,
         Json::Bool(value) => Value::Bool(*value),
         Json::Number(number) => Value::integer(number.as_i64().expect("a whole number")),
+        Json::String(text) if text == UNKNOWN => Value::unknown(),
         Json::String(text) => Value::string(text),
         Json::Array(elements) => Value::List(elements.iter().map(literal).collect()),
         Json::Object(members) => {

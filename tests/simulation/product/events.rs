@@ -47,6 +47,14 @@ impl Run {
                     self.user.state.extend(before.map(|object| (CLUSTER.to_owned(), object)));
                 }
             }
+            // The state would have an ID that the hosts no longer know.
+            Event::DiscardResults if !self.user.replaced.is_empty() => return Ok(false),
+            Event::DiscardResults => {
+                let moment = self.world().choose(&["end", "10", "30", "60", "120"]);
+                let before = self.user.state.clone();
+                self.apply(moment.parse().ok().map(Duration::from_secs)).await?;
+                self.user.state = before;
+            }
             Event::SavePlan => {
                 let plan = self.plan().await.ok();
                 self.pass_time().await?;
@@ -213,6 +221,7 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         }
         Event::LoseContact
         | Event::ReturnHosts
+        | Event::DiscardResults
         | Event::KillApply
         | Event::SavePlan
         | Event::StaleState

@@ -3,6 +3,7 @@
 pub(crate) mod blueprint;
 mod checks;
 mod converge;
+mod core;
 mod events;
 mod run;
 mod script;
@@ -82,5 +83,12 @@ mod soak {
     #[ignore = "runs in `cargo lab soak`"]
     fn more_seeds_find_no_fault() {
         expect_no_failure(&play_seeds(0..100));
+    }
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn seeds_of_this_release_find_no_fault() {
+        let first = crate::first_seed_of_release();
+        expect_no_failure(&play_seeds(first..first + 100));
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Long enough for calls in flight to end, and for members to start and elect a leader.
-const SETTLE: Duration = Duration::from_mins(1);
+pub(super) const SETTLE: Duration = Duration::from_mins(1);
 
 /// A working directory as it was after a round.
 #[derive(Clone)]

@@ -74,6 +74,9 @@ named_enum! {
     ReturnHosts = "return-hosts",
     /// A copy is restored beside the cluster, and backs up to the same folder.
     RestoreCopy = "restore-copy",
+
+    /// Core is killed, and the state lacks all that the apply has finished.
+    DiscardResults = "discard-results",
 }
 
 /// An event with the choices that it makes, such as the host.
@@ -132,6 +135,13 @@ impl Script {
             events.push(changes.deal(random));
             events.extend(random.once_in(2).then(|| applies.deal(random)));
             rounds.push(Round { events, seed: random.below(1 << 24) as u64 });
+        }
+        let cancellations = &mut Random::new(!seed);
+        for round in &mut rounds {
+            let is_usual = round.events.iter().all(|(event, _)| *event < Event::KillApply);
+            if is_usual && cancellations.once_in(4) {
+                round.events.push((Event::DiscardResults, Vec::new()));
+            }
         }
         // By now, hosts have been replaced, and the cluster has been recovered.
         let others = [Event::ReturnHosts, Event::RestoreCopy, Event::Restore];

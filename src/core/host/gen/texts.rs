@@ -229,6 +229,7 @@ impl Sent for proto::JournalEntry {
         self.fingerprint.make_printable();
         self.by.make_printable();
         self.phase.make_printable();
+        self.state_name.make_printable();
     }
 }
 impl Sent for proto::LockResponse {

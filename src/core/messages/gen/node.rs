@@ -1093,6 +1093,9 @@ pub struct JournalEntry {
     /// A human-readable name of the phase that was reached.
     #[prost(string, tag = "6")]
     pub phase: ::prost::alloc::string::String,
+    /// The provider's `state_name`; empty if it has none.
+    #[prost(string, tag = "7")]
+    pub state_name: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -30,7 +30,7 @@ pub(super) fn admit(
         check_consumers(desired, &node.host, host, problems);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
-                refuse_existing::<Desired>(&desired.name, &node.host, problems);
+                refuse_existing(desired, &node.host, problems);
             }
             continue;
         }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use model::{AttributeName, Problem, Problems};
 
 use super::{
-    checks::{CHECKS, View},
+    checks::CHECKS,
     config::Config,
     copies,
-    desired::Desired,
+    desired::{Desired, View},
     findings::findings,
     machine, names,
     origin_checks::Answers,

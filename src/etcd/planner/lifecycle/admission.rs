@@ -5,8 +5,10 @@ use model::{Path, Problems};
 use crate::{
     config::{common::Common, node::NodeConfig},
     host::{permissions, unmanaged},
-    lifecycle::on_hosts::{OnHosts, View, titled},
-    name::Name,
+    lifecycle::{
+        creation::import_hint,
+        on_hosts::{OnHosts, View, titled},
+    },
     observation::facts::{Fact, HostFacts},
 };
 
@@ -30,7 +32,7 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         check_host(&node.host, host, &place, problems);
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
-            refuse_existing::<D>(desired.name(), &node.host, problems);
+            refuse_existing(desired, &node.host, problems);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, problems);
     }
@@ -110,12 +112,10 @@ pub(crate) fn reachable<'a>(
 }
 
 /// Refuses to create a resource that a host has under another ID.
-pub(crate) fn refuse_existing<D: OnHosts>(name: &Name, host: &str, problems: &mut Problems) {
+pub(crate) fn refuse_existing<D: OnHosts>(desired: &D, host: &str, problems: &mut Problems) {
     let cause = "This provider created it, but it is not in this state. Nothing was changed.";
-    let hint = format!(
-        "Import it with the ID {name}@{host}. If you have only renamed the resource, add a \
-         `moved` block instead."
-    );
+    let name = desired.name();
+    let hint = import_hint(name, desired.nodes().values().map(|node| node.host.as_str()));
     let summary = format!("{} already exists on {host}", titled::<D>(name.as_str()));
     problems.error(Common::NAME, summary, cause).hint(hint);
 }

@@ -25,6 +25,47 @@ pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
     (!is_in_state).then_some(journal)
 }
 
+/// The journal entry of a finished creation, if every host still has the
+/// resource and no refresh has found it in a state.
+pub fn finished(hosts: &Hosts) -> Option<&JournalFact> {
+    let journal = unfinished(hosts)?;
+    let known = || hosts.values().filter_map(Fact::known);
+    let is_intact =
+        known().all(|host| host.owner.as_ref().is_some_and(|owner| owner.id == journal.id));
+    let has_finished =
+        known().any(|host| host.journal.as_ref().is_some_and(|entry| entry.is_finished));
+    (is_intact && has_finished).then_some(journal)
+}
+
+/// Whether every host was observed, and has only started the creation of the resource `id`.
+pub fn is_in_progress(hosts: &Hosts, id: &str) -> bool {
+    hosts.values().all(|fact| {
+        let journal = fact.known().and_then(|host| host.journal.as_ref());
+        journal.is_some_and(|journal| journal.id == id && !journal.is_finished)
+    })
+}
+
+impl JournalFact {
+    /// Whether it was written for the state with this name, or for the one that has the resource
+    /// `id` and recreates it. Either may be empty.
+    pub fn is_from_state(&self, id: &str, state_name: &str) -> bool {
+        self.id == id || (!state_name.is_empty() && self.state_name == state_name)
+    }
+}
+
+/// What to do about a resource that exists on its hosts, and is not in the state. Core reports
+/// neither a taint nor `create_before_destroy`, so the hint covers both.
+pub(crate) fn import_hint<'a>(name: impl Display, hosts: impl Iterator<Item = &'a str>) -> String {
+    format!(
+        "Import it with this block, or choose another name:\n  import {{\n    to = ADDRESS\n    id \
+         = \"{name}@{}\"\n  }}\nIf you have only renamed the resource, add a `moved` block \
+         instead. If it is tainted, run `tofu untaint ADDRESS`. If this is a replacement, remove \
+         create_before_destroy from this resource and from those that refer to it, because the old \
+         and the new one cannot exist at once.",
+        hosts.collect::<Vec<_>>().join(",")
+    )
+}
+
 /// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn warn_about_resumption(
     what: &str,

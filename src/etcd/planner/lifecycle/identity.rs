@@ -119,6 +119,21 @@ impl NodeChange<'_> {
     }
 }
 
+/// Adds to the refusal of a run that may replace machines which `unknown` values have caused it.
+pub fn name_unknown(mut problems: Problems, unknown: &[String]) -> Problems {
+    let verb = if unknown.len() == 1 { "is" } else { "are" };
+    for problem in problems.0.iter_mut().filter(|_| !unknown.is_empty()) {
+        problem.cause =
+            format!("{} {verb} known only after apply. {}", unknown.join(", "), problem.cause);
+        problem.hint = format!(
+            "If no machine changes, a data source was probably deferred, as by depends_on in a \
+             module block: apply that dependency with -target first, or remove depends_on.\n{}",
+            problem.hint
+        );
+    }
+    problems
+}
+
 /// What an apply has to disrupt if it finds these machines empty. The last plan can run while they
 /// are still booting.
 pub(crate) fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {

@@ -2,7 +2,10 @@
 
 use model::{Path, Problems};
 
-use crate::observation::{generation::Generation, observed::Observed};
+use crate::observation::{
+    generation::{Digests, Generation},
+    observed::Observed,
+};
 
 /// The generation of a state, and the newest one on the observed hosts.
 #[derive(Clone, Debug)]
@@ -31,30 +34,43 @@ impl StateAge {
         self.own.max(newest).unwrap_or(Generation::FIRST).saturating_add(1)
     }
 
-    /// A state that is behind may only catch up, with the configuration of the last apply. A
-    /// destroy has no `configuration`.
-    pub fn check(&self, what: &str, import_id: &str, configuration: Option<&str>) -> Problems {
+    /// A state that is behind may only catch up with the configuration of the last apply, or revert
+    /// what is harmless. A destroy has no `digests`.
+    pub fn check(&self, what: &str, import_id: &str, digests: Option<&Digests>) -> Problems {
         let mut problems = Problems::default();
-        if let Some(missed) =
-            self.missed().filter(|missed| Some(missed.configuration.as_str()) != configuration)
-        {
-            let detail = format!(
-                "The state has generation {}, but an apply by {} has completed generation {}. \
-                 Either this is an old copy of the state, or the result of that apply was not \
-                 saved. Nothing was changed.",
-                self.own.unwrap_or_default(),
-                missed.by.escape_debug(),
-                missed.number
-            );
-            let hint = format!(
-                "Use the current state. If it is lost, apply the configuration of that apply \
-                 first, which brings this state up to date. Or run `tofu state rm ADDRESS` and \
-                 `tofu import ADDRESS {import_id}`."
-            );
-            problems
-                .error(Path::NONE, format!("{what}: the state is behind the hosts"), detail)
-                .hint(hint);
+        let Some(missed) = self.missed() else { return problems };
+        let last = &missed.digests;
+        if digests.is_some_and(|own| own.configuration == last.configuration) {
+            return problems;
         }
+        let detail = format!(
+            "The state has generation {}, but an apply by {} has completed generation {}. Either \
+             this is an old copy of the state, or the result of that apply was not saved.",
+            self.own.unwrap_or_default(),
+            missed.by.escape_debug(),
+            missed.number
+        );
+        if digests
+            .is_some_and(|own| own.irreversible.is_some() && own.irreversible == last.irreversible)
+        {
+            problems.warning(
+                Path::NONE,
+                format!("{what}: this change reverts an apply that the state lacks"),
+                format!(
+                    "{detail} The two configurations differ only in settings that put no data \
+                         and no access at risk."
+                ),
+            );
+            return problems;
+        }
+        let hint = format!(
+            "Use the current state. If that apply was cancelled or its state is lost, apply its \
+             configuration with -target=ADDRESS. That changes nothing on the hosts and brings this \
+             state up to date, so that you can then revert. Or run `tofu state rm ADDRESS` and \
+             `tofu import ADDRESS {import_id}`."
+        );
+        let summary = format!("{what}: the state is behind the hosts");
+        problems.error(Path::NONE, summary, detail + " Nothing was changed.").hint(hint);
         problems
     }
 }
@@ -67,13 +83,35 @@ mod tests {
         observation::facts::{Fact, HostFacts},
     };
 
+    fn digests(configuration: &str, irreversible: Option<&str>) -> Digests {
+        Digests {
+            configuration: configuration.to_owned(),
+            irreversible: irreversible.map(str::to_owned),
+        }
+    }
+
+    #[test]
+    fn a_state_that_is_behind_may_revert_only_what_is_harmless() {
+        let check = |irreversible| age(Some(2)).check("", "", Some(&digests("c2", irreversible)));
+        assert!(matches!(&check(Some("members")).0[..], [warning] if !warning.is_error()));
+        assert!(check(Some("other members")).has_errors() && check(None).has_errors());
+    }
+
+    #[test]
+    fn a_record_of_0_4_0_allows_no_revert() {
+        let text = r#"{"id":"a","number":2,"configuration":"c","by":"ci"}"#;
+        let record: Generation = serde_json::from_str(text).expect("a record");
+        assert_eq!(record.digests, digests("c", None));
+        assert_eq!(serde_json::to_string(&record).expect("JSON"), text);
+    }
+
     /// One host has missed the last apply, and another has the record of an earlier resource.
     fn age(own: Option<u32>) -> StateAge {
         let host = |(id, number): (&str, u32)| {
             let generation = Generation {
                 id: id.to_owned(),
                 number,
-                configuration: format!("c{number}"),
+                digests: digests(&format!("c{number}"), Some("members")),
                 by: String::new(),
             };
             let key = NodeKey::parse(&number.to_string()).expect("a key");
@@ -90,7 +128,8 @@ mod tests {
     fn a_state_that_is_behind_may_only_catch_up() {
         let allowed = |own| {
             [Some("c3"), Some("c2"), None]
-                .map(|configuration| !age(own).check("", "", configuration).has_errors())
+                .map(|text| text.map(|text| digests(text, None)))
+                .map(|digests| !age(own).check("", "", digests.as_ref()).has_errors())
         };
         assert_eq!(allowed(Some(2)), [true, false, false]);
         for own in [None, Some(3), Some(4)] {

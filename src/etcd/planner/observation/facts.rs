@@ -606,4 +606,7 @@ pub struct JournalFact {
     /// When the entry was written, by the host's clock; 0 if an older version wrote it.
     #[serde(default)]
     pub since_ms: i64,
+    /// The `state_name` of the provider that wrote it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub state_name: String,
 }

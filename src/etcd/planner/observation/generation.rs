@@ -9,10 +9,22 @@ pub struct Generation {
     pub id: String,
     /// The value of the attribute `generation` after that update.
     pub number: u32,
-    /// SHA-256 of the configuration that it applied.
-    pub configuration: String,
+    /// The configuration that it applied.
+    #[serde(flatten)]
+    pub digests: Digests,
     /// Its user, machine and working directory.
     pub by: String,
+}
+
+/// What identifies a configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Digests {
+    /// Its SHA-256.
+    pub configuration: String,
+    /// The same without the arguments that a state that is behind may revert. Only clusters have
+    /// such arguments.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub irreversible: Option<String>,
 }
 
 impl Generation {

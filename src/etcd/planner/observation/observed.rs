@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     consent::Consent,
     name::NodeKey,
-    observation::facts::{Fact, HostFacts},
+    observation::{
+        facts::{Fact, HostFacts},
+        generation::Digests,
+    },
 };
 
 /// The facts of each node.
@@ -27,6 +30,25 @@ pub struct Observed {
     /// others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<u64>,
+}
+
+/// What a plan passes to its apply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Planned {
+    /// The disruptions that it has announced.
+    #[serde(default, skip_serializing_if = "Consent::is_empty")]
+    pub consent: Consent,
+    /// Of its configuration, if the apply records a generation. Core applies `ignore_changes` only
+    /// to the configuration of a plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digests: Option<Digests>,
+}
+
+impl Planned {
+    /// Reads planned private state.
+    pub fn load(private: &[u8]) -> Self {
+        private_state::load_planned(private)
+    }
 }
 
 impl Observed {
@@ -113,19 +135,14 @@ impl Observed {
         private_state::store(self)
     }
 
-    /// The planned private state: `private`, which holds these facts, with the consent of this plan
-    /// and of no earlier one.
-    pub fn store_planned(&self, private: &[u8], consent: &Consent) -> Vec<u8> {
-        if Self::load_consent(private) == *consent {
+    /// The planned private state: `private`, which holds these facts, with what this plan passes on
+    /// and nothing of an earlier one.
+    pub fn store_planned(&self, private: &[u8], planned: &Planned) -> Vec<u8> {
+        if Planned::load(private) == *planned {
             private.to_vec()
         } else {
-            private_state::store_with(self, (!consent.is_empty()).then_some(consent))
+            private_state::store_with(self, Some(planned))
         }
-    }
-
-    /// The consent in planned private state.
-    pub fn load_consent(private: &[u8]) -> Consent {
-        private_state::load_consent(private)
     }
 
     /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a

@@ -7,7 +7,7 @@ use model::{
     field::{Field as _, decode_at},
 };
 
-use super::attributes;
+use super::{REVERTIBLE, attributes, find};
 
 /// One attribute for each common etcd option, and `extra_options` for the rest.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -19,6 +19,23 @@ pub struct OptionsConfig {
     /// options](../guides/etcd-options.md) are accepted.
     #[tf(optional)]
     pub extra_options: Map<String>,
+}
+
+impl OptionsConfig {
+    /// Removes the options that a state that is behind may revert.
+    pub(crate) fn drop_revertible(&mut self) {
+        for (name, _) in attributes().filter(|(_, option)| REVERTIBLE.contains(&option.name)) {
+            self.attributes.0.remove(name.as_str());
+        }
+        if let Some(extra) = self.extra_options.known_mut() {
+            extra.retain(|name, _| {
+                find(name).is_none_or(|option| !REVERTIBLE.contains(&option.name))
+            });
+            if extra.is_empty() {
+                self.extra_options = Attr::Null;
+            }
+        }
+    }
 }
 
 /// The attributes of the table that are not null, by name. Numbers are stored as text, like those

@@ -1,4 +1,4 @@
-//! The `download` block of the provider.
+//! The provider's `download` block and `state_name`.
 
 use std::env;
 
@@ -8,9 +8,14 @@ use runtime::ssh;
 
 use super::{Delivery, Source};
 
-/// The blocks of the provider's configuration that concern etcd.
+/// The parts of the provider's configuration that concern etcd.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct EtcdConfig {
+    /// A name that no other state has, such as its bucket and key. The hosts record it, so that an
+    /// apply can [resume the creations](guides/many-clusters.md#when-a-job-is-cancelled)
+    /// that a cancelled job has finished but not saved. Default: `ETCD_STATE_NAME`.
+    #[tf(optional)]
+    state_name: Attr<String>,
     /// Controls how the release archives of etcd, step-ca and step are downloaded and delivered to
     /// hosts.
     #[tf(block)]
@@ -37,15 +42,22 @@ pub(crate) struct Download {
     #[tf(optional)]
     delivery: Attr<String>,
     /// Directory in which downloaded archives are cached. Default:
-    /// `$XDG_CACHE_HOME/terraform-provider-etcd`.
+    /// `$XDG_CACHE_HOME/terraform-provider-etcd`, or a private directory in `$TMPDIR` if that is
+    /// not writable.
     #[tf(optional)]
     pub(crate) cache: Attr<String>,
 }
 
-/// An attribute of `download`, or else its environment variable.
+/// An attribute, or else its environment variable.
 fn or_variable(attribute: &Attr<String>, variable: &str) -> Option<String> {
     let text = attribute.cloned();
-    text.or_else(|| env::var(variable).ok().filter(|text| !text.is_empty()))
+    let text = text.or_else(|| env::var(variable).ok().filter(|text| !text.is_empty()));
+    text.map(|text| planner::text::line(&text).to_owned())
+}
+
+/// Empty if the state has no name.
+pub(crate) fn read_state_name(config: &EtcdConfig) -> String {
+    host::shown(&or_variable(&config.state_name, "ETCD_STATE_NAME").unwrap_or_default())
 }
 
 /// Where archives come from.

@@ -8,7 +8,9 @@ use model::{Model as _, Path, Problems, json};
 use planner::{
     config::timeouts::Operation,
     etcd_cluster::{self, ClusterState, Config, Desired, Observed, names},
+    lifecycle::creation::is_in_progress,
 };
+use runtime::diagnostics::HostError;
 
 use super::{EtcdCluster, certify, observe};
 use crate::{
@@ -16,6 +18,7 @@ use crate::{
     lifecycle::{deletion, import},
     on_hosts::{Target, observe::PROBE_TIMEOUT},
     remote::{
+        facts::Facts,
         hosts::{Hosts, observe_hosts},
         session,
     },
@@ -43,6 +46,32 @@ pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) ->
     left.is_some()
 }
 
+/// Whether a cluster's creation has finished on none of its hosts. The register has no SSH
+/// settings, so if those are needed, the hosts that it shares with its CA must show that.
+pub(crate) async fn is_being_created(ca: &Hosts, consumer: &Consumer) -> bool {
+    let Some((_, target)) = registered(ca.context(), consumer) else {
+        return false;
+    };
+    let (mut facts, failures) = records(&target.hosts, &target.desired).await;
+    let is_unreachable = failures.iter().any(HostError::is_unreachable);
+    facts.retain(|key, _| failures.iter().all(|error| error.key() != Some(key)));
+    if facts.is_empty() {
+        (facts, _) = records(ca, &target.desired).await;
+        facts.retain(|_, fact| {
+            fact.known().is_some_and(|host| host.owner.is_some() || host.journal.is_some())
+        });
+    }
+    !is_unreachable && !facts.is_empty() && is_in_progress(&facts, &consumer.id)
+}
+
+/// Reads only the ledgers and the journals.
+async fn records(hosts: &Hosts, desired: &Desired) -> (Facts, Vec<HostError>) {
+    let owner = names::owner(&desired.name);
+    let request =
+        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
+    observe_hosts(hosts, &owner, PROBE_TIMEOUT, request).await
+}
+
 /// The hosts of a registered cluster that still have it, or that answer and cannot be inspected.
 /// Those of `successor` are left to the checks of its creation, which has their SSH settings.
 pub(super) async fn survivors(
@@ -50,19 +79,16 @@ pub(super) async fn survivors(
     consumer: &Consumer,
     successor: &Desired,
 ) -> Vec<String> {
-    let Some((_, Target { hosts, desired, .. })) = registered(context, consumer) else {
+    let Some((_, target)) = registered(context, consumer) else {
         return Vec::new();
     };
-    let owner = names::owner(&desired.name);
-    let request =
-        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
-    let (facts, failures) = observe_hosts(&hosts, &owner, PROBE_TIMEOUT, request).await;
+    let (facts, failures) = records(&target.hosts, &target.desired).await;
     let observed = Observed::of(facts);
     let has_it = |key| observed.host(key)?.owner.as_ref().filter(|owner| owner.id == consumer.id);
     let refuses =
         |key| failures.iter().any(|error| error.key() == Some(key) && !error.is_unreachable());
     let is_reused = |host: &str| successor.nodes.values().any(|node| node.host == host);
-    let nodes = desired.nodes.iter();
+    let nodes = target.desired.nodes.iter();
     nodes
         .filter(|(key, node)| has_it(key).is_some() || (refuses(key) && !is_reused(&node.host)))
         .map(|(_, node)| node.host.clone())

@@ -32,7 +32,7 @@ use planner::{
 use runtime::{diagnostics::HostError, executor::Limits};
 use tf_plugin::provider::Change;
 
-pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
+pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
 
 use crate::{
     config::issuer_handle,
@@ -45,6 +45,10 @@ use crate::{
 pub(crate) struct EtcdCluster;
 
 impl Hosted for Config {
+    fn without_revertible(&self) -> Option<Self> {
+        Some(self.irreversible())
+    }
+
     fn copy_settings(&mut self, from: &Self) {
         self.common.copy_settings(&from.common);
         self.final_snapshot.clone_from(&from.final_snapshot);

@@ -138,7 +138,7 @@ async fn check_rules_are_readable(hosts: &Hosts, view: &View) -> Problems {
     let read =
         hosts.call(key, "ReadRules", |mut client| async move { client.read_rules(request).await });
     match read.await {
-        Err(error) if !error.is_unreachable() => {
+        Err(error) if !error.is_unreachable() && !hosts.context().is_preview(hosts.target(key)) => {
             let summary = format!(
                 "The users and roles of cluster {} cannot be kept in a restore",
                 desired.name

@@ -9,13 +9,13 @@ use planner::etcd_step_ca::{self as planner_ca, Desired};
 use super::observe;
 use crate::{
     context::Context,
-    etcd_cluster::{has_left, is_abandoned, remove_unfinished},
+    etcd_cluster::{has_left, is_abandoned, is_being_created, remove_unfinished},
     on_hosts::Target,
 };
 
 /// Rejects a plan that destroys the CA but keeps some of its consumers.
 pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Problems {
-    let consumers = registered(target).await;
+    let (consumers, _) = registered(target).await;
     let ids = consumers.iter().map(|consumer| consumer.id.clone());
     let stay = context.in_state.stay(&target.desired.id, ids.collect());
     let stay = stay.await;
@@ -40,7 +40,7 @@ pub(super) async fn release(
     target: &Target<Desired>,
 ) -> Result<Problems, Problems> {
     let (mut served, mut diagnostics) = (Vec::new(), Problems::new());
-    for consumer in registered(target).await {
+    for consumer in registered(target).await.0 {
         if has_left(context, &consumer).await {
             continue;
         }
@@ -57,18 +57,31 @@ pub(super) async fn release(
     Err(diagnostics)
 }
 
-/// The clusters and clients in the CA's consumer list, merged from all of its nodes.
-async fn registered(target: &Target<Desired>) -> Vec<Consumer> {
+/// Whether every consumer is known to be a creation that has not finished.
+pub(super) async fn are_unfinished(target: &Target<Desired>) -> bool {
+    let (consumers, is_complete) = registered(target).await;
+    for consumer in &consumers {
+        if !is_being_created(&target.hosts, consumer).await {
+            return false;
+        }
+    }
+    is_complete
+}
+
+/// The clusters and clients in the CA's consumer list, merged from its nodes, and whether all of
+/// those have answered.
+async fn registered(target: &Target<Desired>) -> (Vec<Consumer>, bool) {
     let Target { hosts, desired, .. } = target;
-    let (mut consumers, mut known) = (Vec::new(), BTreeSet::new());
+    let (mut consumers, mut known, mut is_complete) = (Vec::new(), BTreeSet::new(), true);
     for key in hosts.keys() {
         let Ok(response) = hosts.observe(key, observe::request(desired)).await else {
+            is_complete = false;
             continue;
         };
         let found = response.cas.into_iter().flat_map(|ca| ca.consumers);
         consumers.extend(found.filter(|consumer| known.insert(consumer.name.clone())));
     }
-    consumers
+    (consumers, is_complete)
 }
 
 fn still_serves(desired: &Desired, served: &[String]) -> Problem {

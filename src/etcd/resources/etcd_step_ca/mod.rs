@@ -130,6 +130,10 @@ impl Kind for EtcdStepCa {
         work::run(job, limits).await
     }
 
+    async fn is_unused(target: &Target<Desired>) -> bool {
+        consumers::are_unfinished(target).await
+    }
+
     fn failed_creation_hint(desired: &Desired) -> String {
         let next = resume_or_abandon(desired);
         let Some(previous) = &desired.previous_unit else {

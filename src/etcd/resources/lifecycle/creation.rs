@@ -133,9 +133,11 @@ fn replaced(
         format!("The {what} {name} exists on its hosts and would be recreated"),
         format!(
             "If this is a replacement, the existing one is destroyed first, and delete_data \
-             decides whether its data is deleted or moved aside. If you meant to add a second \
-             resource, the apply will fail: give it a name other than {name}. If you have renamed \
-             the resource, add a `moved` block instead."
+             decides whether its data is deleted or moved aside. With create_before_destroy, here \
+             or on a resource that refers to this one, the apply will fail and change nothing: \
+             remove that setting first. If you meant to add a second resource, the apply will \
+             fail: give it a name other than {name}. If you have renamed the resource, add a \
+             `moved` block instead."
         ),
     );
     Ok(Some(id))

@@ -16,6 +16,7 @@ use tf_plugin::provider::{Change, Outcome};
 use super::{
     Job, Kind, Target, generation,
     observe::{PROBE_TIMEOUT, observe},
+    resume,
     settings::Hosted as _,
     stored,
 };
@@ -105,7 +106,7 @@ async fn admitted<K: Kind>(
     let early = K::query_early(target, Stage::Creation);
     let (facts, (answers, _)) = join(observe(hosts, &owner, limit, request), early).await;
     let mut facts = facts?;
-    session::drop_finished(&mut facts);
+    resume::check_state::<K>(target, &mut facts).await;
     let mut view = View::of(desired.clone(), Observed::of(facts));
     view.answers = answers;
     if let (false, Ok(Some(known))) = (change.is_creation(), Observed::load(&change.private)) {
@@ -115,6 +116,7 @@ async fn admitted<K: Kind>(
     // The state gets what the run has observed instead.
     let planned = &mut change.planned.clone();
     K::query(target, Stage::Creation, &mut view, &change.config, planned, &mut found).await;
+    resume::check_configuration(&mut view);
     found.extend(K::Desired::check(Stage::Creation, &view));
     if found.has_errors() {
         return Err(found.errors());
@@ -161,12 +163,11 @@ async fn create_locked<K: Kind>(
             .await;
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
         let number = generation::age(change.prior.common(), &ran.observed).next();
-        generation::record::<K>(hosts, &desired, &change.config, &ran.observed, number).await;
+        generation::record::<K>(hosts, &desired, change, &ran.observed, number).await;
         ran.generation = Some(number);
     } else if is_adopted && ran.result.is_ok() {
         // The hosts have counted the updates of the lost state.
-        generation::record::<K>(hosts, &desired, &change.config, &ran.observed, Generation::FIRST)
-            .await;
+        generation::record::<K>(hosts, &desired, change, &ran.observed, Generation::FIRST).await;
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {

@@ -8,9 +8,13 @@ use planner::{
     config::common::Common,
     host::rendered_file::sha256,
     lifecycle::{on_hosts::OnHosts as _, state_age::StateAge},
-    observation::{generation::Generation, observed::Observed},
+    observation::{
+        generation::{Digests, Generation},
+        observed::{Observed, Planned},
+    },
 };
 use serde_json::Value as Json;
+use tf_plugin::provider::Change;
 
 use super::{
     Kind, OBSERVE_TIMEOUT, Target,
@@ -45,6 +49,16 @@ fn digest<K: Kind>(config: &K::Config) -> String {
     sha256(arguments.to_string().as_bytes())
 }
 
+pub(super) fn digests<K: Kind>(config: &K::Config) -> Digests {
+    let irreversible = config.without_revertible().map(|rest| digest::<K>(&rest));
+    Digests { configuration: digest::<K>(config), irreversible }
+}
+
+/// The digests of an apply's configuration, as its plan has computed them.
+pub(super) fn planned<K: Kind>(change: &Change<K::Config>) -> Digests {
+    Planned::load(&change.private).digests.unwrap_or_else(|| digests::<K>(&change.config))
+}
+
 /// A later release has more arguments, and must compute the same digest.
 fn drop_unset(value: &mut Json) {
     if let Json::Object(members) = value {
@@ -53,18 +67,17 @@ fn drop_unset(value: &mut Json) {
     }
 }
 
-/// Refuses a state that is behind, unless `config` lets it catch up. A destroy has none.
+/// Refuses a state that is behind, unless its configuration lets it catch up. A destroy has none.
 pub(super) fn check<K: Kind>(
     state: &K::Config,
-    config: Option<&K::Config>,
+    digests: Option<&Digests>,
     age: &StateAge,
 ) -> Problems {
     if age.missed().is_none() {
         return Problems::new();
     }
     let (name, hosts) = (state.common().name.or_default(), identity::hosts(state.common()));
-    let (what, digest) = (titled::<K::Desired>(&name), config.map(digest::<K>));
-    age.check(&what, &format!("{name}@{hosts}"), digest.as_deref())
+    age.check(&titled::<K::Desired>(&name), &format!("{name}@{hosts}"), digests)
 }
 
 /// Like [`check`] for a destroy, with fresh facts.
@@ -94,7 +107,7 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
 pub(super) async fn record<K: Kind>(
     hosts: &Hosts,
     desired: &K::Desired,
-    config: &K::Config,
+    change: &Change<K::Config>,
     observed: &Observed,
     number: u32,
 ) {
@@ -102,7 +115,7 @@ pub(super) async fn record<K: Kind>(
     let generation = Generation {
         id: id.to_owned(),
         number,
-        configuration: digest::<K>(config),
+        digests: planned::<K>(change),
         by: hosts.context().origin.clone(),
     };
     let file = File {

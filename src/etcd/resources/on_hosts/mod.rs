@@ -10,6 +10,7 @@ mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
+mod resume;
 mod settings;
 mod steps;
 mod target;
@@ -178,6 +179,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// What the user can do after a failed creation.
     fn failed_creation_hint(desired: &Self::Desired) -> String {
         resume_or_abandon(desired)
+    }
+
+    /// Whether nothing depends on a finished creation, so that any state may resume it.
+    async fn is_unused(_target: &Target<Self::Desired>) -> bool {
+        false
     }
 
     /// Releases what an earlier creation registered under the same name.

@@ -36,9 +36,11 @@ pub(crate) async fn probe(
     let (mut facts, failures) = observe_hosts(hosts, owner, PROBE_TIMEOUT, request).await;
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
-        let host = &hosts.target(key).host;
-        diagnostics.push(error.problem(format!("Cannot manage host {host}")));
-        facts.remove(key);
+        let target = hosts.target(key);
+        if error.is_wrong_key() || !hosts.context().is_preview(target) {
+            diagnostics.push(error.problem(format!("Cannot manage host {}", target.host)));
+            facts.remove(key);
+        }
     }
     facts
 }

@@ -9,9 +9,13 @@ use planner::{
         assessment::Update,
         check::Stage,
         clock,
+        identity::name_unknown,
         on_hosts::{OnHosts, View, leave_command},
     },
-    observation::{generation::Generation, observed::Observed},
+    observation::{
+        generation::Generation,
+        observed::{Observed, Planned},
+    },
 };
 use runtime::{computed, setup::ready};
 use tf_plugin::provider::{Change, Plan};
@@ -20,6 +24,7 @@ use super::{
     Kind, Read, Target, generation,
     machines::Machines,
     observe::{probe, refuse_wrong_keys},
+    resume,
     settings::{Hosted as _, stores_settings},
     titled,
 };
@@ -38,7 +43,11 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
     let archives = known_archives(setup);
     K::complete(&change, &mut planned, &archives);
     let read = K::read(&planned, &archives, &mut diagnostics);
-    let mut diagnostics = diagnostics.errors();
+    let mut of_state = Problems::new();
+    if diagnostics.iter().any(|problem| problem.is_error_if_new) && !change.is_creation() {
+        K::read(&change.prior, &archives, &mut of_state);
+    }
+    let mut diagnostics = diagnostics.errors_since(&of_state);
     diagnostics.extend(K::check(&planned, &archives));
     creation::note::<K::Desired>(setup, stored);
     let mut private = change.private.clone();
@@ -56,18 +65,16 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
                 let age = generation::age(stored, &known);
                 // Core plans again once all values are known, but has replaced machines by then.
                 let uncertain = configured.nodes.uncertain(&stored.nodes);
+                let digests = generation::digests::<K>(&change.config);
                 if change.config.to_value().is_wholly_known() || !uncertain.is_empty() {
-                    diagnostics.extend(generation::check::<K>(
-                        &change.prior,
-                        Some(&change.config),
-                        &age,
-                    ));
+                    diagnostics.extend(generation::check::<K>(&change.prior, Some(&digests), &age));
                 }
                 let consent =
                     plan_change::<K>(setup, &change, &known, &mut planned, &read, &mut diagnostics)
                         .await;
                 generation::plan(&change.prior, &age, &mut planned);
-                private = known.store_planned(&private, &consent);
+                let digests = planned.common().generation.is_unknown().then_some(digests);
+                private = known.store_planned(&private, &Planned { consent, digests });
             }
             Err(too_new) => {
                 diagnostics.error(
@@ -149,7 +156,7 @@ async fn observe<K: Kind>(
     };
     let early = K::query_early(target, Stage::PlanCreation);
     let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
-    session::drop_finished(&mut facts);
+    resume::check_state::<K>(target, &mut facts).await;
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     // A resource that keeps its ID replaces nothing.
     if desired.id().is_empty() {
@@ -158,11 +165,17 @@ async fn observe<K: Kind>(
             Err(protected) => return diagnostics.extend(protected),
         }
     }
+    // As a refresh would. With create_before_destroy, the apply would otherwise resume the object
+    // that it then destroys.
+    if let Some(id) = &view.replaced {
+        session::claim(hosts, &mut facts, &owner, id).await;
+    }
     view.observed = Observed::of(facts);
     diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     view.answers = answers;
     diagnostics.extend(warnings);
     K::query(target, Stage::PlanCreation, view, config, planned, diagnostics).await;
+    resume::check_configuration(view);
 }
 
 /// Observes what the plan of an update needs, and copies the planner's assessment. Returns the
@@ -190,7 +203,8 @@ async fn plan_change<K: Kind>(
         // The previous machine still answers, so Core has yet to replace it.
         let doomed = machines.pending.iter().filter(|key| machines.probed[*key].known().is_some());
         uncertain.extend(doomed.map(ToString::to_string));
-        diagnostics.extend(before.check_machine_loss(&uncertain, known));
+        let unknown = change.config.common().nodes.unknown_identities(&prior.common().nodes);
+        diagnostics.extend(name_unknown(before.check_machine_loss(&uncertain, known), &unknown));
     }
     // Also while inputs are unknown: Core plans again during the apply, and compares the results.
     planned.common_mut().reports.clear_drift();

@@ -16,6 +16,11 @@ pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {
         self.as_mut()
     }
 
+    /// A copy without the arguments that a state that is behind may revert, if there are such.
+    fn without_revertible(&self) -> Option<Self> {
+        None
+    }
+
     /// See [`Common::copy_settings`].
     fn copy_settings(&mut self, from: &Self) {
         self.common_mut().copy_settings(from.common());

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use model::{Problems, Severity};
 use planner::{
     config::timeouts::Operation,
-    consent::Consent,
     etcd_cluster::names,
     lifecycle::{
         check::Stage,
@@ -14,7 +13,7 @@ use planner::{
         timer_helper::is_only_step,
     },
     name::NodeKey,
-    observation::observed::Observed,
+    observation::observed::{Observed, Planned},
 };
 use runtime::{
     diagnostics::{self, ToProblem},
@@ -44,7 +43,7 @@ pub(super) async fn update<K: Kind>(
     mut change: Change<K::Config>,
 ) -> Outcome<K::Config> {
     let mut collected = Problems::new();
-    let consent = Observed::load_consent(&change.private);
+    let passed = Planned::load(&change.private);
     let mut unidentified = Vec::new();
     if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
         // The plan has reported the problems.
@@ -55,7 +54,8 @@ pub(super) async fn update<K: Kind>(
         let unknown = machines.probed.iter().filter(|(_, fact)| fact.known().is_none());
         unidentified.extend(unknown.map(|(key, _)| key.clone()));
         if !machines.probed.is_empty() {
-            (change.prior, change.private) = (machines.prior, machines.known.store());
+            (change.prior, change.private) =
+                (machines.prior, machines.known.store_planned(&machines.known.store(), &passed));
         }
     }
     if let Some(result) = recreate::<K>(setup, &change).await {
@@ -63,11 +63,12 @@ pub(super) async fn update<K: Kind>(
     }
     for planned in partial_plans::<K>(setup, &change).await {
         let part = Change { planned, ..change.clone() };
-        match try_update::<K>(setup, &part, &consent, &unidentified).await {
+        match try_update::<K>(setup, &part, &unidentified).await {
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
-                (change.prior, change.private) =
-                    (outcome.state.unwrap_or_default(), outcome.private);
+                let known = Observed::load(&outcome.private).ok().flatten().unwrap_or_default();
+                change.private = known.store_planned(&outcome.private, &passed);
+                change.prior = outcome.state.unwrap_or_default();
             }
             Err(diagnostics) => {
                 collected.extend(diagnostics);
@@ -75,7 +76,7 @@ pub(super) async fn update<K: Kind>(
             }
         }
     }
-    let result = try_update::<K>(setup, &change, &consent, &unidentified).await;
+    let result = try_update::<K>(setup, &change, &unidentified).await;
     let mut outcome = updated(change, result);
     collected.extend(std::mem::take(&mut outcome.diagnostics));
     outcome.diagnostics = collected;
@@ -115,7 +116,6 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
 async fn try_update<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
-    consent: &Consent,
     unidentified: &[NodeKey],
 ) -> Result<Outcome<K::Config>, Problems> {
     if let Some(state) = without_hosts(&change.prior, &change.planned) {
@@ -142,7 +142,8 @@ async fn try_update<K: Kind>(
         ..View::of(desired.clone(), Observed::of(facts))
     };
     let age = generation::age(change.prior.common(), &view.observed);
-    let behind = generation::check::<K>(&change.prior, Some(&change.config), &age);
+    let behind =
+        generation::check::<K>(&change.prior, Some(&generation::planned::<K>(change)), &age);
     if behind.has_errors() {
         return Err(behind);
     }
@@ -156,7 +157,7 @@ async fn try_update<K: Kind>(
         .map_err(|error| error.problem(format!("{what} could not start")))?;
     if age.missed().is_none() && is_unchanged(&change.prior, &change.planned) && is_only_step(&view)
     {
-        generation::record::<K>(hosts, desired, &change.config, &view.observed, age.next()).await;
+        generation::record::<K>(hosts, desired, change, &view.observed, age.next()).await;
         let ran =
             RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
         return Ok(stored::<K>(change, desired, ran, Problems::new()));
@@ -179,7 +180,7 @@ async fn try_update<K: Kind>(
         locked: &locked,
         view,
         config: &change.config,
-        announced: Some(consent.clone()),
+        announced: Some(Planned::load(&change.private).consent),
         is_partial: !change.planned.common().generation.is_unknown(),
     };
     let mut ran =
@@ -208,7 +209,7 @@ async fn try_update<K: Kind>(
         diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
     }
     if change.planned.common().generation.is_unknown() {
-        generation::record::<K>(hosts, desired, &change.config, &ran.observed, age.next()).await;
+        generation::record::<K>(hosts, desired, change, &ran.observed, age.next()).await;
         ran.generation = Some(age.next());
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))

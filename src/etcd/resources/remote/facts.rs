@@ -79,6 +79,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
                 by: entry.by,
                 is_finished: entry.phase == FINISHED,
                 since_ms: entry.started_ms,
+                state_name: entry.state_name,
             }
         }),
         generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),

@@ -21,8 +21,7 @@ use crate::remote::{
 const CREATING: &str = "creating";
 
 /// Drops the journal entries of finished creations, so that a run treats them as existing
-/// resources. A result that Core did not save is indistinguishable from one that is in another
-/// state.
+/// resources. It is for those that may be in another state.
 pub(crate) fn drop_finished(facts: &mut Facts) {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
@@ -45,8 +44,7 @@ pub(crate) async fn begin(
     written.into_iter().collect()
 }
 
-/// Records that a creation has finished. From then on, a state that lacks the resource must import
-/// it.
+/// Records that a creation has finished. From then on, only the same state may resume it.
 pub(crate) async fn record_finished(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, FINISHED).await {
         if let Err(error) = written {
@@ -70,6 +68,7 @@ async fn write(
             by: hosts.context().origin.clone(),
             started_ms: 0,
             phase: phase.to_owned(),
+            state_name: hosts.context().state_name.clone(),
         };
         let request = WriteJournalRequest { entry: Some(entry) };
         let written = hosts.call(key, "WriteJournal", |mut client| async move {

@@ -60,6 +60,9 @@ generate "provider" {
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
     provider "etcd" {
+      # With this name, an apply resumes what a cancelled job has created but not saved. A local path would not identify a state.
+      state_name = ${get_env("TG_STATE_BUCKET", "") == "" ? "null" : "join(\"/\", [${jsonencode("${get_env("TG_STATE_ENDPOINT", "")}/${get_env("TG_STATE_BUCKET", "")}${trimprefix(get_terragrunt_dir(), local.live)}")}, terraform.workspace])"}
+
       ssh {
         user             = ${jsonencode(local.ssh.user)}
         private_key_file = ${jsonencode(local.ssh.private_key_file)}

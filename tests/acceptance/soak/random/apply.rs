@@ -130,9 +130,9 @@ fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
 
 /// The address and the ID of a cluster whose creation finished just before the provider was killed.
 fn suggested_import(output: &str) -> Option<(&str, &str)> {
-    let (error, hint) = output.split_once("`tofu import ADDRESS ")?;
+    let (error, hint) = output.split_once(" id = \"")?;
     let address = &error[error.rfind("with etcd_cluster.")? + "with ".len()..];
-    Some((address.split(',').next()?, hint.split('`').next()?))
+    Some((address.split(',').next()?, hint.split('"').next()?))
 }
 
 /// A working directory whose user applies one configuration after another.

@@ -229,6 +229,7 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
+    use crate::observation::observed::Planned;
     use std::collections::BTreeSet;
 
     use formats::role::Role;
@@ -296,16 +297,17 @@ mod tests {
             version: Some(version.to_owned()),
         };
         let consent: Consent = restart("3.6.16").grant().into_iter().collect();
-        let planned = facts.store_planned(&facts.store(), &consent);
+        let passed = Planned { consent: consent.clone(), digests: None };
+        let planned = facts.store_planned(&facts.store(), &passed);
         assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
-        let loaded = Observed::load_consent(&planned);
+        let loaded = Planned::load(&planned).consent;
         let covers =
             |step: Step| loaded.grant(&step.grant().expect("a disruption").disruption).is_some();
         assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
         // A failed apply leaves the planned private state behind, and the next plan must not
         // inherit its consent.
-        assert_eq!(facts.store_planned(&planned, &Consent::default()), facts.store());
-        assert_eq!(Observed::load_consent(&facts.store()), Consent::default());
+        assert_eq!(facts.store_planned(&planned, &Planned::default()), facts.store());
+        assert_eq!(Planned::load(&facts.store()), Planned::default());
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod access;
 mod boot;
 mod cluster_handle;
 mod host_keys;
+mod preview;
 mod resource;
 
 pub(crate) use runtime::ssh::{Logins, Settings};

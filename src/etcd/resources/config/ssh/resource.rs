@@ -4,7 +4,10 @@
 //! The wrapper owns `host_keys` and `cluster.ssh`. The wrapped resource never sees them, so they do
 //! not reach its planner or the records on its hosts.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+};
 
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -19,7 +22,7 @@ use planner::lifecycle::meaning::Meaning;
 use runtime::setup::ready;
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
-use super::{Logins, access::Access, boot, cluster_handle, host_keys};
+use super::{Logins, access::Access, boot, cluster_handle, host_keys, preview};
 use crate::context::{Context, Shared};
 
 /// How a resource exchanges SSH settings with others.
@@ -90,6 +93,10 @@ impl WithSsh {
             [&change.prior, &change.planned, &change.config].map(Access::of);
         let is_creation = change.prior.is_null();
         let mut inner = strip_change(change);
+        let is_respelled = !is_creation && planned.nodes.is_equivalent(&prior.nodes);
+        if is_respelled {
+            Access::edit(&mut inner.planned, |planned| planned.nodes = prior.nodes.clone());
+        }
         let mut used = planned.clone();
         if self.role == Role::Snapshot && self.inherits_nodes(&config) {
             used.nodes = cluster_handle::nodes(&config.cluster);
@@ -104,7 +111,7 @@ impl WithSsh {
             self.enforce(&context.logins, &used);
             if self.role == Role::Snapshot {
                 cluster_handle::enforce(&context.logins, &config.cluster, &used.nodes);
-            } else if context.waits_for_boot {
+            } else if context.uses_ssh {
                 let (operation, machines) = if is_creation {
                     (Operation::Create, planned.nodes.entries.clone())
                 } else {
@@ -131,7 +138,7 @@ impl WithSsh {
             _ => source.host_keys.clone(),
         };
         Access::edit(&mut outcome.state, |state| {
-            if self.role == Role::Snapshot {
+            if self.role == Role::Snapshot || is_respelled {
                 state.nodes = source.nodes.clone();
             }
             self.restore(state, source, pins);
@@ -179,6 +186,9 @@ impl Resource for WithSsh {
 
     async fn read(&self, current: Current) -> Outcome {
         let stored = current.state.clone();
+        if let Some(context) = self.context() {
+            context.has_refreshed.store(true, Ordering::Relaxed);
+        }
         let mut outcome = self.inner.read(self.enter(current)).await;
         match self.context() {
             Some(context) => Access::edit(&mut outcome.state, |state| {
@@ -197,6 +207,7 @@ impl Resource for WithSsh {
     async fn plan(&self, mut change: Change) -> Plan {
         let context = self.context();
         let logins = context.as_ref().map(|context| &context.logins);
+        let (stored, configured) = (change.prior.clone(), Access::of(&change.config).nodes);
         let prior = Access::of(&change.prior);
         if self.is_dependent() {
             let config = Access::of(&change.config);
@@ -237,6 +248,17 @@ impl Resource for WithSsh {
                 plan.diagnostics.extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
             }
         });
+        // Another form of the same nodes is no change by itself. A change stores the configured
+        // form, and so must the plan that Core repeats during an apply: the first one may have had
+        // unknown values in that form.
+        let may_be_repeated =
+            context.as_ref().is_some_and(|context| !context.has_refreshed.load(Ordering::Relaxed));
+        if !configured.is_null() && (may_be_repeated || plan.planned != stored) {
+            Access::edit(&mut plan.planned, |planned| planned.nodes = configured);
+        }
+        if let Some(context) = context.filter(|_| !plan.diagnostics.has_errors()) {
+            plan.diagnostics.extend(preview::warn(&context, &Access::of(&plan.planned).nodes));
+        }
         plan
     }
 

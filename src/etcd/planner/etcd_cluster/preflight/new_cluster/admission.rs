@@ -292,13 +292,9 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
             format!("Cluster {} already exists on {}", desired.name, exists.join(", ")),
             "This provider created the cluster, but it is not in this state. Nothing was changed.",
         )
-        .hint(format!(
-            "Import it with `tofu import ADDRESS {}@{}`, or choose another name. If you have only \
-             renamed the resource, add a `moved` block instead. A replacement with \
-             create_before_destroy also causes this error. In that case, remove the setting and \
-             run `tofu state rm ADDRESS` before the import.",
-            desired.name,
-            hosts(&|_| true).join(",")
+        .hint(crate::lifecycle::creation::import_hint(
+            &desired.name,
+            desired.nodes.values().map(|node| node.host.as_str()),
         ));
 }
 

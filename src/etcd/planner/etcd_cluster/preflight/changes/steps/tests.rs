@@ -279,6 +279,7 @@ fn a_resumed_move_of_several_nodes_is_checked_at_its_next_join() {
     let mut resumed = view(&halfway, configured.clone(), |observed| lose(observed, "5"));
     (resumed.desired, resumed.before) = (configured.succeeding(&before), Some(before.clone()));
     *host_mut(&mut resumed.observed, "2") = crate::fixture::bare();
+    host_mut(&mut resumed.observed, "2").machine_id = "new".to_owned();
     resumed.joining = ["1", "2"].map(key).into();
     let found = reported(&resumed);
     let error = "error: Cluster k8s: too many members are down to add node 2 (10.0.1.17)";

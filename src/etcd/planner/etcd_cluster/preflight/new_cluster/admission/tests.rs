@@ -257,10 +257,8 @@ fn finished_cluster_must_be_imported_and_unfinished_one_resumes() {
     assert_eq!(exists, [summary]);
     let mut problems = Problems::default();
     admit(&ClusterState::new(&desired, &observed), None, &mut problems);
-    let names_import = |problem: &Problem| {
-        let command = "tofu import ADDRESS k8s@10.0.1.11,10.0.1.12,10.0.1.13";
-        problem.detail().contains(command)
-    };
+    let names_import =
+        |problem: &Problem| problem.detail().contains("id = \"k8s@10.0.1.11,10.0.1.12,10.0.1.13\"");
     assert!(problems.0.iter().any(names_import));
 }
 

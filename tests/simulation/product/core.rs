@@ -1,0 +1,199 @@
+//! What Core does besides planning and applying: it discards results, defers values, and ignores
+//! changes.
+
+use model::Value;
+use serde_json::{Value as Json, json};
+use tests::random::Random;
+
+use super::{
+    blueprint::{Blueprint, CA, CA_HOST, CLUSTER, key},
+    run::SETTLE,
+};
+use crate::{
+    cli::{Cli, Configuration, State, process::ApplyError, values::UNKNOWN},
+    model::{
+        event::Setup,
+        world::{Shared, locked},
+    },
+};
+
+/// A working directory with a CA, a cluster and a backup schedule.
+struct Workspace {
+    world: Shared,
+    cli: Cli,
+    configuration: Configuration,
+    state: State,
+}
+
+fn run(test: impl AsyncFnOnce(Workspace)) {
+    crate::model::run(Setup::of_three("3.7.3", 1), Random::new(0), async |world| {
+        locked(&world).assign_new_host(&key(CA_HOST));
+        let configuration = Blueprint::default().render(&locked(&world));
+        let cli = Cli::new(&world);
+        Box::pin(test(Workspace { world, cli, configuration, state: State::new() })).await;
+    });
+}
+
+impl Workspace {
+    fn cluster(&mut self) -> &mut Json {
+        self.configuration.get_mut(CLUSTER).expect("a cluster")
+    }
+
+    fn set_snapshot_count(&mut self, count: i64) {
+        self.cluster()["snapshot_count"] = count.into();
+        locked(&self.world).desired.snapshot_count = count.try_into().expect("a count");
+    }
+
+    /// Returns what the plan has said about the cluster.
+    async fn apply(&mut self) -> Result<String, ApplyError> {
+        let plan = self.cli.plan(&self.configuration, &self.state, &[]).await?;
+        self.cli.apply(&plan, &mut self.state, None).await?;
+        tokio::time::sleep(SETTLE).await;
+        Ok(plan.text(CLUSTER))
+    }
+
+    /// Applies, and keeps the state from before.
+    async fn apply_unsaved(&mut self) {
+        let before = self.state.clone();
+        self.apply().await.expect("an apply");
+        self.state = before;
+    }
+
+    async fn expect_refusal(&self, words: &str) {
+        match self.cli.plan(&self.configuration, &self.state, &[]).await {
+            Err(ApplyError::Refused(text)) => assert!(text.contains(words), "{text}"),
+            _ => panic!("the plan is not refused"),
+        }
+    }
+
+    async fn expect_no_change(&self) {
+        let plan = self.cli.plan(&self.configuration, &self.state, &[]).await.expect("a plan");
+        assert!(plan.is_empty(), "{:?}", plan.changes.keys());
+    }
+}
+
+#[test]
+fn an_unsaved_ca_is_resumed_until_a_finished_cluster_uses_it() {
+    run(async |mut workspace| {
+        let whole = workspace.configuration.clone();
+        workspace.configuration.retain(|address, _| address == CA);
+        workspace.apply_unsaved().await;
+        workspace.configuration = whole;
+        workspace.apply_unsaved().await;
+        workspace.expect_refusal("import {").await;
+    });
+}
+
+#[test]
+fn only_the_state_with_the_same_name_resumes_all_unsaved_creations() {
+    run(async |mut workspace| {
+        workspace.cli.state_name = Some("production");
+        workspace.apply_unsaved().await;
+        for other in [None, Some("staging")] {
+            workspace.cli.state_name = other;
+            workspace.expect_refusal("already exists").await;
+        }
+        workspace.cli.state_name = Some("production");
+        workspace.apply().await.expect("a resumed apply");
+        workspace.expect_no_change().await;
+
+        // That refresh has found them in a state.
+        workspace.state.clear();
+        workspace.expect_refusal("already exists").await;
+    });
+}
+
+#[test]
+fn an_unsaved_change_can_be_reverted_unless_that_could_lose_something() {
+    run(async |mut workspace| {
+        workspace.set_snapshot_count(10_000);
+        workspace.apply().await.expect("a creation");
+        workspace.set_snapshot_count(20_000);
+        workspace.apply_unsaved().await;
+
+        workspace.set_snapshot_count(10_000);
+        workspace.cluster()["quota_backend_bytes"] = (1 << 30).into();
+        workspace.expect_refusal("-target=ADDRESS").await;
+        workspace.cluster()["quota_backend_bytes"] = Json::Null;
+        let plan = workspace.apply().await.expect("a revert");
+        assert!(plan.contains("reverts an apply") && plan.contains("restart"), "{plan}");
+        workspace.expect_no_change().await;
+    });
+}
+
+#[test]
+fn a_state_that_is_behind_catches_up_with_ignore_changes() {
+    run(async |mut workspace| {
+        workspace.apply().await.expect("a creation");
+        workspace.cli.ignored = Some(("quota_backend_bytes", Value::integer(1 << 30)));
+        workspace.set_snapshot_count(20_000);
+        workspace.apply_unsaved().await;
+        let plan = workspace.apply().await.expect("it catches up");
+        assert!(!plan.contains("reverts an apply"), "{plan}");
+        workspace.expect_no_change().await;
+    });
+}
+
+#[test]
+fn a_mistyped_address_is_refused_when_it_is_new() {
+    run(async |mut workspace| {
+        workspace.apply().await.expect("a creation");
+        workspace.cluster()["server_sans"] = json!(["192.0.2.300"]);
+        workspace.expect_refusal("0 to 255").await;
+
+        // As 0.4.0 has stored it.
+        let stored = &mut workspace.state.get_mut(CLUSTER).expect("a cluster").values;
+        stored.set("server_sans", Value::strings(["192.0.2.300"]));
+        let plan = workspace.cli.plan(&workspace.configuration, &workspace.state, &[]).await;
+        assert!(plan.expect("a plan").text(CLUSTER).contains("0 to 255"));
+    });
+}
+
+/// Every form of `nodes` in the state, with every form and every unknown part in the plan.
+#[test]
+fn plan_and_apply_agree_for_any_form_and_any_unknown_part_of_nodes() {
+    // As a literal, from a module with optional attributes, and from JSON with empty values.
+    let forms = [json!({}), json!({ "user": null, "port": null }), json!({ "server_sans": [] })];
+    let parts = ["", "/1", "/1/host", "/1/machine", "/1/user", "/2/host_key", "/3/server_sans"];
+    run(async |mut workspace| {
+        workspace.apply().await.expect("a creation");
+        let literal = workspace.cluster()["nodes"].clone();
+        let written = |form: &Json| {
+            let mut nodes = literal.clone();
+            for node in nodes.as_object_mut().expect("nodes").values_mut() {
+                let members = form.as_object().expect("a form").clone();
+                node.as_object_mut().expect("a node").extend(members);
+            }
+            nodes
+        };
+        let mut applied = 0;
+        for (stored, form) in forms.iter().flat_map(|one| forms.iter().map(move |two| (one, two))) {
+            workspace.cluster()["nodes"] = written(stored);
+            workspace.cluster()["timeouts"]["read"] = format!("{}s", 60 + applied).into();
+            workspace.apply().await.expect("a change");
+            workspace.cluster()["nodes"] = written(form);
+            workspace.expect_no_change().await;
+            for part in parts {
+                let mut deferred = workspace.configuration.clone();
+                let nodes = &mut deferred.get_mut(CLUSTER).expect("a cluster")["nodes"];
+                let Some(value) = nodes.pointer_mut(part) else { continue };
+                *value = UNKNOWN.into();
+                let mut state = workspace.state.clone();
+                match workspace.cli.plan(&deferred, &state, &[]).await {
+                    Ok(plan) => {
+                        let plan = plan.with_known(&workspace.configuration);
+                        let outcome = workspace.cli.apply(&plan, &mut state, None).await;
+                        assert_eq!(outcome, Ok(()), "{stored} {form} {part}");
+                        applied += 1;
+                    }
+                    // All machines could be replaced.
+                    Err(error) => assert!(
+                        part.is_empty() && format!("{error:?}").contains("nodes is known only"),
+                        "{part}: {error:?}"
+                    ),
+                }
+            }
+        }
+        assert!(applied >= 30, "{applied}");
+    });
+}
