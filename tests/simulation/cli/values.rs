@@ -59,6 +59,11 @@ pub(super) fn evaluate(block: &Block, body: &Json, scope: &Scope) -> Value {
     Value::object(members)
 }
 
+/// The value of an argument that accepts any type.
+pub(crate) fn dynamic(json: &Json) -> Value {
+    convert(&literal(json), &Type::Dynamic)
+}
+
 fn literal(json: &Json) -> Value {
     match json {
         Json::Null => Value::Null,

@@ -10,7 +10,11 @@ use super::{
     run::SETTLE,
 };
 use crate::{
-    cli::{Cli, Configuration, State, process::ApplyError, values::UNKNOWN},
+    cli::{
+        Cli, Configuration, State,
+        process::ApplyError,
+        values::{UNKNOWN, dynamic},
+    },
     model::{
         event::Setup,
         world::{Shared, locked},
@@ -169,10 +173,18 @@ fn plan_and_apply_agree_for_any_form_and_any_unknown_part_of_nodes() {
         let mut applied = 0;
         for (stored, form) in forms.iter().flat_map(|one| forms.iter().map(move |two| (one, two))) {
             workspace.cluster()["nodes"] = written(stored);
-            workspace.cluster()["timeouts"]["read"] = format!("{}s", 60 + applied).into();
-            workspace.apply().await.expect("a change");
+            let values = &mut workspace.state.get_mut(CLUSTER).expect("a cluster").values;
+            values.set("nodes", dynamic(&written(stored)));
             workspace.cluster()["nodes"] = written(form);
             workspace.expect_no_change().await;
+            // Core also repeats a plan without changes if only the sensitivity of a value differs.
+            let mut plan = workspace
+                .cli
+                .plan(&workspace.configuration, &workspace.state, &[])
+                .await
+                .expect("a plan");
+            plan.changes.insert(CLUSTER.to_owned(), plan.refreshed[CLUSTER].values.clone());
+            assert_eq!(workspace.cli.apply(&plan, &mut workspace.state, None).await, Ok(()));
             for part in parts {
                 let mut deferred = workspace.configuration.clone();
                 let nodes = &mut deferred.get_mut(CLUSTER).expect("a cluster")["nodes"];

@@ -127,6 +127,17 @@ impl Nodes {
         if is_same { prior } else { self }.clone()
     }
 
+    /// Whether these partly unknown nodes may turn out to be those of `prior`, in another type.
+    pub fn may_be_respelled(&self, prior: &Self) -> bool {
+        let (Value::Dynamic(own), Value::Dynamic(stored)) = (&self.value, &prior.value) else {
+            return false;
+        };
+        self.is_unknown
+            && own.0 != stored.0
+            && own.1.as_map().is_some_and(|nodes| nodes.keys().eq(prior.keys()))
+            && self.entries.iter().all(|(key, node)| prior.get(key) == Some(node))
+    }
+
     /// The nodes of `prior` whose machines may be replaced before the provider is asked: their
     /// identity is known only after that.
     pub fn uncertain(&self, prior: &Self) -> Vec<String> {

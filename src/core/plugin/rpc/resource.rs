@@ -266,6 +266,7 @@ pub(super) async fn plan(
     // A replacement is planned as a create, and may get a different identity.
     let known = if before.prior.is_null() { Value::Null } else { before.identity };
     let planned_identity = entry.write_identity(&known, plan.identity, &mut diagnostics);
+    let legacy_type_system = defers_argument(&before.config, &plan.planned);
     let (planned_state, defect) = entry.write_state(plan.planned);
     diagnostics.extend(defect);
     wire::plan_resource_change::Response {
@@ -273,8 +274,21 @@ pub(super) async fn plan(
         planned_private: plan.private,
         diagnostics: to_wire::diagnostics(diagnostics),
         planned_identity,
+        legacy_type_system,
         ..Default::default()
     }
+}
+
+/// Whether a plan leaves a dynamic argument unknown although parts of it are known. Core accepts
+/// that only with `legacy_type_system`, and still compares the result of the apply with the plan.
+fn defers_argument(config: &Value, planned: &Value) -> bool {
+    let mut arguments = config.as_map().into_iter().flatten();
+    arguments.any(|(name, given)| {
+        matches!(given, Value::Dynamic(_))
+            && !given.is_unknown()
+            && !given.is_wholly_known()
+            && planned.as_map().and_then(|planned| planned.get(name)).is_some_and(Value::is_unknown)
+    })
 }
 
 pub(super) async fn apply(

@@ -93,10 +93,6 @@ impl WithSsh {
             [&change.prior, &change.planned, &change.config].map(Access::of);
         let is_creation = change.prior.is_null();
         let mut inner = strip_change(change);
-        let is_respelled = !is_creation && planned.nodes.is_equivalent(&prior.nodes);
-        if is_respelled {
-            Access::edit(&mut inner.planned, |planned| planned.nodes = prior.nodes.clone());
-        }
         let mut used = planned.clone();
         if self.role == Role::Snapshot && self.inherits_nodes(&config) {
             used.nodes = cluster_handle::nodes(&config.cluster);
@@ -138,7 +134,7 @@ impl WithSsh {
             _ => source.host_keys.clone(),
         };
         Access::edit(&mut outcome.state, |state| {
-            if self.role == Role::Snapshot || is_respelled {
+            if self.role == Role::Snapshot {
                 state.nodes = source.nodes.clone();
             }
             self.restore(state, source, pins);
@@ -207,7 +203,7 @@ impl Resource for WithSsh {
     async fn plan(&self, mut change: Change) -> Plan {
         let context = self.context();
         let logins = context.as_ref().map(|context| &context.logins);
-        let (stored, configured) = (change.prior.clone(), Access::of(&change.config).nodes);
+        let configured = Access::of(&change.config).nodes;
         let prior = Access::of(&change.prior);
         if self.is_dependent() {
             let config = Access::of(&change.config);
@@ -248,16 +244,14 @@ impl Resource for WithSsh {
                 plan.diagnostics.extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
             }
         });
-        // Another form of the same nodes is no change by itself. A change stores the configured
-        // form, and so must the plan that Core repeats during an apply: the first one may have had
-        // unknown values in that form.
-        let may_be_repeated =
-            context.as_ref().is_some_and(|context| !context.has_refreshed.load(Ordering::Relaxed));
-        if !configured.is_null() && (may_be_repeated || plan.planned != stored) {
-            Access::edit(&mut plan.planned, |planned| planned.nodes = configured);
+        let nodes = Access::of(&plan.planned).nodes;
+        // The plan that Core repeats during the apply would then keep the stored form, which Core
+        // accepts only in place of an unknown value.
+        if configured.may_be_respelled(&prior.nodes) {
+            Access::edit(&mut plan.planned, |planned| planned.nodes = Nodes::unknown());
         }
         if let Some(context) = context.filter(|_| !plan.diagnostics.has_errors()) {
-            plan.diagnostics.extend(preview::warn(&context, &Access::of(&plan.planned).nodes));
+            plan.diagnostics.extend(preview::warn(&context, &nodes));
         }
         plan
     }
