@@ -129,7 +129,7 @@ fn recovers_offline(scene: &Scene, host: &Host, revision: i64) -> Outcome {
          etcdutl snapshot status offline.db -w json",
     )?;
     assert_eq!(serde_json::from_str::<Json>(&status)?["revision"], revision);
-    let serve = "systemd-run /opt/bin/etcd --data-dir /root/offline --listen-peer-urls \
+    let serve = "systemd-run /opt/bin/etcd-3.* --data-dir /root/offline --listen-peer-urls \
                  http://127.0.0.1:12380 --listen-client-urls http://127.0.0.1:12379 \
                  --advertise-client-urls http://127.0.0.1:12379";
     shell(host, serve)?;
