@@ -1,5 +1,7 @@
 //! Plans without SSH credentials, as for a pull request.
 
+use std::sync::atomic::Ordering;
+
 use model::{Path, Problems};
 use planner::config::nodes::Nodes;
 
@@ -7,6 +9,10 @@ use crate::context::Context;
 
 /// Names the hosts that such a plan has not observed. The CLI merges the warnings of all resources.
 pub(super) fn warn(context: &Context, nodes: &Nodes) -> Problems {
+    // Resolving a target may run `ssh -G`.
+    if context.has_refreshed.load(Ordering::Relaxed) {
+        return Problems::new();
+    }
     let targets = nodes.values().filter_map(|node| context.logins.known_target(node).ok());
     let hosts: Vec<String> =
         targets.filter(|target| context.is_preview(target)).map(|target| target.host).collect();
