@@ -28,7 +28,7 @@ pub fn milliseconds(text: &str) -> Option<u64> {
 }
 
 /// A sentence, after a space, with the valid spelling of a duration that has days, a fraction,
-/// spaces or units in words. Empty for any other text.
+/// spaces or long unit names. Empty for any other text.
 pub fn spelling(text: &str) -> String {
     let Some(total) = lenient(text).filter(|total| *total > 0 && milliseconds(text).is_none())
     else {

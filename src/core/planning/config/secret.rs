@@ -11,7 +11,7 @@ pub fn check_password(place: impl Into<Path>, password: &str, problems: &mut Pro
             .warning(
                 place.clone(),
                 format!("The password in {place} ends with a line break"),
-                "The line break is part of the password, so it differs from the one that a person \
+                "The line break is part of the password, so it differs from the one that a user \
                  would type.",
             )
             .hint("If that is unintended, remove it, as in chomp(file(\"password.txt\")).");

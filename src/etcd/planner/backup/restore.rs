@@ -85,7 +85,7 @@ pub struct CaRestore {
     #[tf(optional, description = KMS_REGION)]
     pub kms_region: Attr<String>,
     /// The CA's `root_fingerprint`. A backup with another root is refused. Set it if the state is
-    /// lost, because otherwise whoever can write to the bucket chooses the root.
+    /// lost, because otherwise any writer of the bucket chooses the root.
     #[tf(optional)]
     pub root_fingerprint: Attr<String>,
 }

@@ -78,7 +78,7 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
                 problems.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
             if expected_root(desired, config).is_none() {
                 warning.hint(
-                    "Nothing verifies that root, so whoever can write to the bucket could have \
+                    "Nothing verifies that root, so any writer of the bucket could have \
                      chosen it. Set restore.root_fingerprint to what `step certificate \
                      fingerprint` prints for a client's copy of the root.",
                 );
