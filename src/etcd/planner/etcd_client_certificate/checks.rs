@@ -1,6 +1,6 @@
 //! The checks of a client certificate, each with the stages at which it runs.
 
-use model::Problems;
+use model::{Problems, Severity};
 
 use super::{config::Config, desired::Desired};
 use crate::{
@@ -20,7 +20,7 @@ pub(super) const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
-    row(CREATIONS, admission::admit),
+    row(CREATIONS, admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
     // Hosts may have changed since the plan.
@@ -30,6 +30,20 @@ pub(super) const CHECKS: [Check<View>; 10] = [
     row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
 ];
+
+/// A certificate is replaced routinely. Core restores a deposed object after an error of the apply,
+/// but not after one of the plan that it repeats, so that plan leaves the refusal to the apply.
+fn admit(view: &View, problems: &mut Problems) {
+    let mut found = Problems::new();
+    admission::admit(view, &mut found);
+    for problem in &mut found.0 {
+        if view.may_hide_deposed && problem.path.is_in(Common::NAME) {
+            problem.severity = Severity::Warning;
+            problem.cause.push_str(" The apply will refuse to create it.");
+        }
+    }
+    problems.extend(found);
+}
 
 fn lost_ledger(view: &View, problems: &mut Problems) {
     let (name, path) = (&view.desired.name, &view.desired.certificate_file);
@@ -178,6 +192,17 @@ mod tests {
         let mut forgotten = host(&desired());
         forgotten.owner = None;
         assert_eq!(summaries(Stage::Read, forgotten).len(), 1);
+    }
+
+    #[test]
+    fn a_repeated_plan_leaves_the_refusal_of_a_replacement_to_the_apply() {
+        let mut deposed = host(&desired());
+        deposed.owner.as_mut().expect("an owner").id = "another".to_owned();
+        let mut view = View::of(desired(), observation_of(deposed));
+        assert!(Desired::check(Stage::PlanCreation, &view).has_errors());
+        view.may_hide_deposed = true;
+        let problems = Desired::check(Stage::PlanCreation, &view);
+        assert!(!problems.has_errors() && problems.0.len() == 1, "{problems:?}");
     }
 
     #[test]

@@ -223,6 +223,9 @@ pub struct View<D: OnHosts> {
     pub stores_settings_only: bool,
     /// The ID of the resource that this creation replaces or adopts.
     pub replaced: Option<String>,
+    /// Whether this may be the plan that Core repeats during an apply, which hides the object that
+    /// `create_before_destroy` has deposed.
+    pub may_hide_deposed: bool,
     /// Additional observations that only this resource needs.
     pub answers: D::Answers,
 }
@@ -249,6 +252,7 @@ impl<D: OnHosts> View<D> {
             connection_changed: false,
             stores_settings_only: false,
             replaced: None,
+            may_hide_deposed: false,
             answers: D::Answers::default(),
         }
     }

@@ -1,5 +1,7 @@
 //! Plans a creation or an update: its steps, warnings and errors.
 
+use std::sync::atomic::Ordering;
+
 use futures::future::join;
 use model::{Attr, Model as _, Path, Problems};
 use planner::{
@@ -170,6 +172,8 @@ async fn observe<K: Kind>(
     if let Some(id) = &view.replaced {
         session::claim(hosts, &mut facts, &owner, id).await;
     }
+    view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
+        && config.to_value().is_wholly_known();
     view.observed = Observed::of(facts);
     diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     view.answers = answers;
