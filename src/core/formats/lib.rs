@@ -10,6 +10,7 @@ pub mod backup;
 pub mod ca;
 pub mod digest;
 pub mod domain;
+pub mod duration;
 pub mod error;
 pub mod etcd_request;
 pub mod health;

@@ -2,7 +2,6 @@
 
 pub mod address;
 pub mod descriptions;
-pub mod duration;
 pub mod node;
 pub mod nodes;
 pub mod reports;
@@ -10,3 +9,5 @@ pub mod secret;
 pub mod shell;
 pub mod suggestion;
 pub mod timeouts;
+
+pub use formats::duration;

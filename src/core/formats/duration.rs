@@ -46,7 +46,7 @@ pub fn spelling(text: &str) -> String {
 }
 
 fn lenient(text: &str) -> Option<u64> {
-    let text: String = formats::text::word(text).split_whitespace().collect();
+    let text: String = crate::text::word(text).split_whitespace().collect();
     let (mut rest, mut total) = (text.as_str(), 0_u64);
     while !rest.is_empty() {
         let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
