@@ -1,6 +1,6 @@
 //! Facts about an etcd member, from its API.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use etcd_client::GetOptions;
 use formats::{
@@ -8,10 +8,10 @@ use formats::{
     health::{MemberHealth, Probe},
 };
 
-use super::{alarms::status_and_alarms, unresponsive};
+use super::{alarms::status_and_alarms, disk, unresponsive};
 use crate::{
     client::{
-        Connection, PROBE_KEY, authenticates_as_root, common_name, connect, get, is_denied, limit,
+        Connection, PROBE_KEY, authenticates_as_root, common_name, connect, is_denied, limit,
         peer_url, text, tls_fault, with_current_endpoint,
     },
     files::root::Root,
@@ -40,6 +40,14 @@ pub(crate) fn health(fact: &EtcdFact) -> MemberHealth {
 /// second, longer probe.
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
+    let mut fact = Box::pin(probe_patiently(root, query)).await;
+    if query.disk && fact.reachable {
+        fact.disk_ms = Box::pin(disk::recent_fsync_ms(root, query)).await.unwrap_or_default();
+    }
+    fact
+}
+
+async fn probe_patiently(root: &Root, query: &EtcdQuery) -> EtcdFact {
     if query.timeout_ms != 0 {
         return attempt(root, query).await;
     }
@@ -95,11 +103,6 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         fact.cluster_version.clone_from(&version.etcdcluster);
     }
     fact.storage_version.clone_from(&version.storage);
-    if query.disk {
-        // An old member, or one with a separate metrics port, serves no metrics here.
-        let metrics = get(root, query, "metrics").await.unwrap_or_default();
-        fact.disk_ms = disk_ms(&metrics).unwrap_or_default();
-    }
     let client = connection.client().await;
     let mut client = client.map_err(|failed| failed.0.message)?;
     let (mut lister, mut reader, mut hasher) = (client.clone(), client.clone(), client.clone());
@@ -173,27 +176,6 @@ async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
     Some(format!("{}/{}/{}", hashed.header()?.revision(), hashed.compact_version(), hashed.hash()))
 }
 
-/// The 99th percentile of WAL fsync latency, as the upper bound of its histogram bucket.
-fn disk_ms(metrics: &str) -> Option<u32> {
-    const NAME: &str = "etcd_disk_wal_fsync_duration_seconds_";
-    let lines = metrics.lines().filter_map(|line| line.strip_prefix(NAME));
-    let mut all = 0.0;
-    let mut buckets: Vec<(f64, f64)> = Vec::new();
-    for line in lines {
-        let (name, value) = line.rsplit_once(' ')?;
-        let value: f64 = value.parse().ok()?;
-        if name == "count" {
-            all = value;
-        } else if let Some(limit) = name.strip_prefix("bucket{le=\"") {
-            let limit: f64 = limit.trim_end_matches("\"}").parse().ok()?;
-            buckets.push((limit, value));
-        }
-    }
-    let (limit, _) = buckets.into_iter().find(|(_, count)| all > 0.0 && *count >= all * 0.99)?;
-    let limit = Duration::try_from_secs_f64(limit).ok()?;
-    u32::try_from(limit.as_millis()).ok()
-}
-
 pub(crate) fn member(member: &etcd_client::Member) -> EtcdMember {
     EtcdMember {
         id: member.id(),
@@ -201,28 +183,5 @@ pub(crate) fn member(member: &etcd_client::Member) -> EtcdMember {
         peer_urls: member.peer_urls().to_vec(),
         client_urls: member.client_urls().to_vec(),
         is_learner: member.is_learner(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reads_the_fsync_latency_from_the_histogram() {
-        let name = "etcd_disk_wal_fsync_duration_seconds";
-        let text = |counts: [u32; 3]| {
-            format!(
-                "# TYPE {name} histogram\n{name}_bucket{{le=\"0.001\"}} \
-                 {}\n{name}_bucket{{le=\"0.016\"}} {}\n{name}_bucket{{le=\"+Inf\"}} \
-                 {}\n{name}_sum 1.5\n{name}_count {}\n",
-                counts[0], counts[1], counts[2], counts[2]
-            )
-        };
-        assert_eq!(disk_ms(&text([100, 100, 100])), Some(1));
-        assert_eq!(disk_ms(&text([90, 99, 100])), Some(16));
-        assert_eq!(disk_ms(&text([0, 0, 100])), None, "slower than the last bucket");
-        assert_eq!(disk_ms(&text([0, 0, 0])), None);
-        assert_eq!(disk_ms("other 1\n"), None);
     }
 }

@@ -4,6 +4,7 @@ mod alarms;
 mod ca;
 mod conflict;
 mod dial;
+mod disk;
 mod etcd;
 mod file;
 mod firewall;

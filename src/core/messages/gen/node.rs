@@ -861,7 +861,7 @@ pub struct EtcdFact {
     /// which blocks all writes.
     #[prost(string, tag = "25")]
     pub data_hash: ::prost::alloc::string::String,
-    /// The 99th percentile of WAL fsync latency since the member started; 0 if unknown.
+    /// The 90th percentile of WAL fsync latency during the observation; 0 if unknown.
     #[prost(uint32, tag = "24")]
     pub disk_ms: u32,
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
