@@ -126,6 +126,15 @@ impl From<Failed> for Status {
     }
 }
 
+/// Runs work on a thread that may block.
+pub(crate) async fn blocking<T: Send + 'static>(
+    subject: &str,
+    work: impl FnOnce() -> Result<T, Failed> + Send + 'static,
+) -> Result<T, Failed> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| Failed::internal(subject, format!("the work was aborted: {error}")))?
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -58,6 +58,7 @@ const REQUESTS: &[(&str, Route)] = &[
     ("KV/Range", Local),
     ("KV/Compact", Raft(3)),
     ("Watch/Watch", Local),
+    ("Lease/LeaseGrant", Raft(3)),
     ("Lease/LeaseTimeToLive", Local),
     ("Cluster/MemberList", Local),
     // Members are always added as learners.

@@ -16,6 +16,7 @@ pub mod etcd_request;
 pub mod health;
 pub mod issuer;
 pub mod member;
+pub mod metrics;
 pub mod name;
 pub mod pin;
 #[cfg(test)]

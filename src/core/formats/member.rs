@@ -12,6 +12,14 @@ pub fn owner(cluster: &Name) -> String {
     format!("etcd_cluster/{cluster}")
 }
 
+/// The cluster that an owner name in the ledger stands for, if any.
+pub fn cluster_of(owner: &str) -> Option<Name> {
+    Name::parse(owner.strip_prefix("etcd_cluster/")?).ok()
+}
+
+/// The end of the path of a member's configuration file.
+pub const CONFIGURATION_SUFFIX: &str = "-conf.yaml";
+
 /// Parses a member's configuration file, which may have been edited by hand. Nested keys are joined
 /// with a dot.
 pub fn parse(text: &str) -> BTreeMap<String, String> {
@@ -39,6 +47,12 @@ pub fn data_directory(manifest: &str, configuration: &str) -> Option<String> {
     let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
     let configured = || Some(parse(configuration).get("data-dir")?.trim_matches('"').to_owned());
     manifest["origin"]["data"].as_str().map(str::to_owned).or_else(configured)
+}
+
+/// Whether the cluster's manifest in a host's ledger describes a takeover that has not converged.
+pub fn is_run_by_another_tool(manifest: &str) -> bool {
+    let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
+    !manifest["origin"].is_null()
 }
 
 /// The incarnation of the cluster, according to its manifest in a host's ledger.

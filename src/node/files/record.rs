@@ -2,9 +2,10 @@
 
 use std::{io, path::Path};
 
+use formats::metrics::Gauges;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{atomic, ownership::Ids};
+use super::{atomic, ownership::Ids, root::Root};
 use crate::{failure::Failed, proto::failure::Kind};
 
 /// The IDs that own the helper's files: root on a host, and the current user in a test.
@@ -45,6 +46,16 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Optio
         .output(&header.written_by));
     }
     serde_json::from_slice(&text).map(Some).map_err(broken)
+}
+
+/// Atomically writes a file of metrics, which `node_exporter` must be able to read.
+pub(crate) fn write_metrics(root: &Root, path: &str, gauges: &Gauges) -> Result<(), Failed> {
+    let path = root.at(path);
+    if let Some(directory) = path.parent() {
+        atomic::create_directories(directory)
+            .map_err(|error| Failed::io("creating", directory, &error))?;
+    }
+    atomic::write(&path, gauges.to_string().as_bytes(), root_ids(), 0o644)
 }
 
 /// Atomically writes a file that only root can read.

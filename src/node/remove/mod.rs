@@ -15,6 +15,7 @@ use crate::{
         atomic, record,
         root::{Root, parents},
     },
+    pki::renew,
     proto::{
         Outcome, RemoveRequest, RemoveResponse, UnitFact, control_unit_request::Verb, failure::Kind,
     },
@@ -71,6 +72,7 @@ pub(crate) fn remove(
     release_shared(root, &mut ledger, &request.owner)?;
     ledger.owners.remove(&request.owner);
     ledger.save(root)?;
+    renew::metrics::forget(root, &request.owner)?;
     journal::clear(root, &request.owner, "")?;
     let host_clean = remove_helper_if_unused(root, &ledger)?;
     Ok(RemoveResponse { outcome: Outcome::Updated.into(), kept, host_clean })

@@ -7,9 +7,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, Prepared, Request, on_a_thread, path_of, prepare, request_renewal};
+use super::{FORMAT, Prepared, Request, path_of, prepare, request_renewal};
 use crate::{
     clock,
+    failure::blocking,
     files::{record, root::Root},
     pki::x509,
     proto::CertificateFact,
@@ -64,7 +65,7 @@ impl DryRun {
 async fn attempt(root: &Root, request: &Request) -> Result<(), String> {
     let request = Request { force: true, ..request.clone() };
     let root = root.clone();
-    let prepared = on_a_thread(move || prepare(&root, &request, "trial"));
+    let prepared = blocking("renew", move || prepare(&root, &request, "trial"));
     match prepared.await.map_err(|failed| failed.to_string())? {
         Prepared::Due(due) => request_renewal(&due).await.map(|_| ()),
         Prepared::NotDue(_) => Ok(()),

@@ -27,13 +27,14 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use serde::{Deserialize, Serialize};
 
 mod dry_run;
+pub(crate) mod metrics;
 
 pub(crate) use dry_run::{add_last_result, confirm};
 
 use super::{ca, certificate, x509};
 use crate::{
     clock,
-    failure::{Failed, chain},
+    failure::{Failed, blocking, chain},
     files::{atomic, bounded, ownership::Ids, record, root::Root},
     proto::{CertificateFact, failure::Kind},
     secret::Secret,
@@ -81,7 +82,7 @@ enum Renewal {
 /// Renews the certificate if it is due or the request forces it.
 async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal, Failed> {
     learn_name(root, &request.issuer_path).await;
-    let prepared = on_a_thread({
+    let prepared = blocking("renew", {
         let (root, request, operator) = (root.clone(), request.clone(), operator.to_owned());
         move || prepare(&root, &request, &operator)
     });
@@ -93,7 +94,7 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
     let renewed = request_renewal(&due).await;
     let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
     let root = root.clone();
-    let installed = on_a_thread(move || {
+    let installed = blocking("renew", move || {
         replace_certificate(&request.path, &due, &text)?;
         remember(&root, &due.issuer.name, &url);
         let renewed = x509::fact(&root, &request.path, &request.key_path);
@@ -102,16 +103,8 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
     installed.await
 }
 
-/// Runs blocking work on a blocking thread.
-async fn on_a_thread<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Failed> + Send + 'static,
-) -> Result<T, Failed> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Failed::internal("renew", format!("the renewal was aborted: {error}")))?
-}
-
 /// The timer's entry point: runs [`renew`] and writes the result to the audit log. If no renewal is
-/// due, runs a dry run instead.
+/// due, runs a dry run instead. Every run rewrites the [`metrics`].
 pub async fn run(
     certificate: &str,
     key: &str,
@@ -125,11 +118,15 @@ pub async fn run(
         issuer_path: issuer.to_owned(),
         force,
     };
-    let result = renew(&root, request.clone(), "timer").await;
-    let (outcome, answer) = match result {
-        Ok(Renewal::NotDue(present)) => {
-            return dry_run::run_if_due(&root, &request, &present).await;
-        }
+    let result = renew_or_test(&root, &request).await;
+    metrics::write(&root).await;
+    result
+}
+
+async fn renew_or_test(root: &Root, request: &Request) -> Result<String, String> {
+    let certificate = &request.path;
+    let (outcome, answer) = match renew(root, request.clone(), "timer").await {
+        Ok(Renewal::NotDue(present)) => return dry_run::run_if_due(root, request, &present).await,
         Ok(Renewal::Renewed(renewed)) => {
             let until = rfc3339(renewed.not_after_ms);
             ("updated".to_owned(), Ok(format!("renewed {certificate}, valid until {until}\n")))
@@ -146,7 +143,7 @@ pub async fn run(
         subject: certificate,
         outcome: &outcome,
     };
-    audit_log::add(&root, &line);
+    audit_log::add(root, &line);
     answer
 }
 
@@ -322,10 +319,13 @@ async fn learn_name(root: &Root, path: &str) {
     let _ = record::write(&named_path(root, &issuer.name), &named);
 }
 
-/// Whether two thirds of the lifetime have passed.
+/// When two thirds of the lifetime have passed.
+fn due_ms(present: &CertificateFact) -> i64 {
+    present.not_before_ms + (x509::expires_ms(present) - present.not_before_ms) / 3 * 2
+}
+
 fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
-    let lifetime_ms = x509::expires_ms(present) - present.not_before_ms;
-    now_ms >= present.not_before_ms + lifetime_ms / 3 * 2
+    now_ms >= due_ms(present)
 }
 
 /// Tries each URL. Returns the new chain and the URL that issued it, or all errors.

@@ -123,7 +123,8 @@ impl Spec {
 
     /// The path of a member's configuration file.
     pub fn configuration_path(&self, key: &NodeKey) -> String {
-        format!("{}/{}-conf.yaml", self.directories.config, names::member(&self.name, key))
+        let member = names::member(&self.name, key);
+        format!("{}/{member}{}", self.directories.config, formats::member::CONFIGURATION_SUFFIX)
     }
 
     /// The path of a member's certificate and key, without the extension.
