@@ -51,6 +51,7 @@ pub mod proto {
 
 pub use backup::{rehearse, run as backup, save_delta};
 pub use etcd::defragment::run as defragment;
+pub use etcd::drain::{drain, hold as hold_drain, resume};
 pub use etcd::stop::run as stop;
 pub use files::record::VERSION_LINE;
 pub use pki::ca::issue;

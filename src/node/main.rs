@@ -3,12 +3,20 @@
 use std::{
     io::{self, Write},
     process::ExitCode,
+    time::Duration,
 };
+
+use formats::duration;
 
 const USAGE: &str = "\
 etcd-node, the helper of terraform-provider-etcd on this host
 
   etcd-node status         list the managed resources on this host and their state
+  etcd-node drain [--wait DURATION]
+                           before a reboot: stop the members on this host, if their clusters can \
+                     spare them
+  etcd-node resume [--wait DURATION]
+                           end a drain, and wait until the members on this host are healthy
   etcd-node renew --certificate FILE --key FILE --issuer FILE [--force]
                            renew a certificate once two thirds of its lifetime have passed
   etcd-node issue --cluster NAME --ca NAME
@@ -38,16 +46,37 @@ const USAGE_ERROR: u8 = 64;
 
 enum Command<'a> {
     Status,
-    Backup { name: &'a str, is_forced: bool },
-    Delta { name: &'a str, is_forced: bool },
-    Issue { cluster: &'a str, ca: &'a str },
+    Drain(Option<Duration>),
+    /// The command of the unit that `drain` starts.
+    HoldDrain,
+    Resume(Option<Duration>),
+    Backup {
+        name: &'a str,
+        is_forced: bool,
+    },
+    Delta {
+        name: &'a str,
+        is_forced: bool,
+    },
+    Issue {
+        cluster: &'a str,
+        ca: &'a str,
+    },
     Proxy(&'a str, Vec<&'a str>),
     Rehearse(&'a str),
     Defragment(&'a str),
     Stop(&'a str),
-    Leave { owner: &'a str, id: &'a str },
+    Leave {
+        owner: &'a str,
+        id: &'a str,
+    },
     Serve(&'a str),
-    Renew { certificate: &'a str, key: &'a str, issuer: &'a str, force: bool },
+    Renew {
+        certificate: &'a str,
+        key: &'a str,
+        issuer: &'a str,
+        force: bool,
+    },
     Version,
     Help,
 }
@@ -55,6 +84,9 @@ enum Command<'a> {
 fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
     match args {
         ["status"] => Ok(Command::Status),
+        ["drain", options @ ..] => parse_wait(options).map(Command::Drain),
+        ["hold-drain"] => Ok(Command::HoldDrain),
+        ["resume", options @ ..] => parse_wait(options).map(Command::Resume),
         ["leave", owner, id] => Ok(Command::Leave { owner, id }),
         ["backup", name] => Ok(Command::Backup { name, is_forced: false }),
         ["backup", name, "--now"] => Ok(Command::Backup { name, is_forced: true }),
@@ -72,6 +104,17 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
         ["--help" | "-h" | "help"] | [] => Ok(Command::Help),
         [first, ..] => Err(format!("unknown command or wrong number of arguments: {first}")),
     }
+}
+
+fn parse_wait(options: &[&str]) -> Result<Option<Duration>, String> {
+    let text = match options {
+        [] => return Ok(None),
+        ["--wait", text] => text,
+        [option] if option.starts_with("--wait=") => &option["--wait=".len()..],
+        _ => return Err("the only option is --wait, with a duration such as 30m".to_owned()),
+    };
+    let invalid = || format!("{text:?} is not a duration such as 30m.{}", duration::spelling(text));
+    duration::milliseconds(text).map(Duration::from_millis).map(Some).ok_or_else(invalid)
 }
 
 fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
@@ -130,6 +173,9 @@ async fn run(command: Command<'_>) -> Result<String, String> {
         }
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
         Command::Delta { name, is_forced } => Box::pin(node::save_delta(name, is_forced)).await,
+        Command::Drain(wait) => node::drain(wait).await,
+        Command::HoldDrain => Box::pin(node::hold_drain()).await,
+        Command::Resume(wait) => Box::pin(node::resume(wait)).await,
         Command::Issue { cluster, ca } => node::issue(cluster, ca),
         Command::Proxy(address, routes) => node::proxy(address, &routes).await,
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
@@ -200,6 +246,9 @@ mod tests {
             &["leave", "etcd_cluster/k8s"],
             &["issue", "--cluster", "a", "--ca", "main", "--cluster", "b"],
             &["remove"],
+            &["drain", "--wait"],
+            &["drain", "--wait", "30"],
+            &["resume", "k8s"],
         ] {
             assert!(parse(bad).is_err(), "{bad:?}");
         }

@@ -57,6 +57,11 @@ pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
         .any(|part| text.contains(part))
 }
 
+/// Whether a lease with the requested ID exists (`ErrGRPCLeaseExist`).
+pub(crate) fn is_lease_taken(error: &etcd_client::Error) -> bool {
+    text(error).contains("lease already exists")
+}
+
 /// Which side of a failed connection is at fault. The HTTP clients pass on only the text of an
 /// error of rustls.
 pub(crate) fn tls_fault(error: &str) -> TlsFault {

@@ -3,21 +3,15 @@
 
 use std::time::Duration;
 
-use formats::{
-    member::{self, Placed},
-    quorum::Quorum,
-};
+use formats::member::{self, Placed};
 use tokio::task::spawn_blocking;
 
-use super::{
-    local,
-    membership::{connect, move_leader},
-};
+use super::{local, membership::connect, spare};
 use crate::{
     failure::Failed,
     files::root::Root,
     observe,
-    proto::{EtcdFact, EtcdQuery, MemberRequest, failure::Kind},
+    proto::{EtcdFact, EtcdQuery, failure::Kind},
     state::{audit_log, lock},
 };
 
@@ -64,35 +58,10 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         }
         Err(failed) => return Err(failed.0.message),
     };
-    let mut healthy = Vec::new();
-    for member in fact.members.iter().filter(|member| !member.is_learner) {
-        if member.id == fact.member_id {
-            continue;
-        }
-        let query = EtcdQuery {
-            endpoint: member.client_urls.first().cloned().unwrap_or_default(),
-            ..own.clone()
-        };
-        let other = observe::member(root, &query).await;
-        if !allows_maintenance(&other) || other.leader_id != fact.leader_id {
-            return Ok(format!("postponed: {} is not healthy", member.name));
-        }
-        healthy.push(member.id);
+    if let Err(why) = spare::check_others(root, &own, &fact).await {
+        return Ok(format!("postponed: {why}"));
     }
-    if !Quorum::of(healthy.len() + 1).allows_disruption(healthy.len()) {
-        return Ok("postponed: the other members would not have quorum without this one".to_owned());
-    }
-    if fact.leader_id == fact.member_id
-        && let Some(successor) = healthy.first()
-    {
-        let request = MemberRequest {
-            etcd: Some(own.clone()),
-            member_id: *successor,
-            ..MemberRequest::default()
-        };
-        let moved = move_leader(root, &request).await;
-        moved.map_err(|failed| failed.0.message)?;
-    }
+    spare::give_up_leadership(root, &own, &fact).await.map_err(|failed| failed.0.message)?;
     let long_query = EtcdQuery { timeout_ms: TIMEOUT_MS, ..own.clone() };
     defragment(root, &long_query).await.map_err(|failed| failed.0.message)?;
     let after = observe::member(root, &own).await;
@@ -108,19 +77,10 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
     client.defragment().await.map(|_| ()).map_err(failed)
 }
 
-/// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be
-/// disrupted.
-fn allows_maintenance(fact: &EtcdFact) -> bool {
-    observe::health(fact).is_healthy() && fact.alarms.iter().all(|alarm| alarm.kind != "CORRUPT")
-}
-
 /// The reason to skip the defragmentation, if there is one.
 fn skip_reason(fact: &EtcdFact) -> Option<String> {
-    if !allows_maintenance(fact) {
-        return Some("postponed: the local member is not healthy".to_owned());
-    }
-    if !fact.error.is_empty() {
-        return Some(format!("postponed: {}", fact.error));
+    if let Err(why) = spare::check_local(fact) {
+        return Some(format!("postponed: {why}"));
     }
     let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
     let free = size - used;
@@ -165,7 +125,7 @@ mod tests {
                 alarms: vec![crate::proto::EtcdAlarm { member_id: 0, kind: alarm.to_owned() }],
                 ..EtcdFact::default()
             };
-            assert_eq!(allows_maintenance(&fact), is_allowed, "{fact:?}");
+            assert_eq!(spare::check_local(&fact).is_ok(), is_allowed, "{fact:?}");
         }
     }
 

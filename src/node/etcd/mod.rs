@@ -2,6 +2,7 @@
 
 pub(crate) mod defragment;
 pub(crate) mod download;
+pub(crate) mod drain;
 mod local;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
@@ -9,5 +10,6 @@ pub(crate) mod rbac;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod restore_data;
+mod spare;
 pub(crate) mod stop;
 pub(crate) mod v2_store;

@@ -120,7 +120,7 @@ fn check_name(unit: &str) -> Result<(), Failed> {
     }
 }
 
-fn one(unit: &str) -> Result<UnitFact, Failed> {
+pub(crate) fn one(unit: &str) -> Result<UnitFact, Failed> {
     facts(&[unit.to_owned()])?
         .pop()
         .ok_or_else(|| Failed::internal(unit, "systemctl show returned nothing"))

@@ -1,0 +1,196 @@
+//! `etcd-node drain` and `etcd-node resume`: stop this host's members for maintenance, and start
+//! them again (ADR 43).
+//!
+//! Each attempt runs in a transient unit, so a lost SSH session cannot interrupt it. After a
+//! successful one, the unit stays to hold the clusters' locks until `resume` or a boot.
+
+mod attempt;
+mod members;
+
+use std::{
+    env, fs,
+    io::{self, Write as _},
+    os::unix::net::UnixDatagram,
+    time::{Duration, Instant},
+};
+
+use tokio::time::sleep;
+
+use self::{
+    attempt::{LEASE_TTL, Outcome},
+    members::Member,
+};
+use super::spare::check_local;
+use crate::{
+    failure::{Failed, blocking},
+    files::{record, root::Root},
+    observe,
+    proto::{control_unit_request::Verb, failure::Kind},
+    secret::Secret,
+    state::{audit_log, lock},
+    system::{command, unit},
+};
+
+const UNIT: &str = "etcd-node-drain.service";
+
+/// Where the unit leaves its [`Outcome`] for the command that started it.
+const OUTCOME: &str = "/run/etcd-node/drain.json";
+
+/// Covers the checks, a member's 90 s to stop, and starting it again.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// How long `resume` waits without `--wait`. A member may first need a snapshot from its leader.
+const HEALTH_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Stops all members on this host, if their clusters can spare them. Retries for `wait`.
+pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
+    let (root, started) = (Root::host(), Instant::now());
+    let mut reported = String::new();
+    loop {
+        let at = root.clone();
+        let outcome = blocking("drain", move || start_attempt(&at)).await.map_err(sentences)?;
+        let (reason, limit) = match outcome {
+            Outcome::Drained(report) => return Ok(log(&root, "drain", report)),
+            Outcome::Impossible(reason) => (reason, Duration::ZERO),
+            Outcome::NotNow(reason) => (reason, wait.unwrap_or_default()),
+            // The lease may be left from a drain that has ended. Each election restarts its TTL.
+            Outcome::Leased(reason) => (reason, wait.unwrap_or(3 * LEASE_TTL)),
+        };
+        if started.elapsed() >= limit {
+            log(&root, "drain", format!("refused: {reason}"));
+            return Err(format!("this host was not drained, so do not reboot it: {reason}"));
+        }
+        if reason != reported {
+            let _ = writeln!(io::stderr(), "waiting: {}", reason.replace(char::is_control, " "));
+            reported = reason;
+        }
+        // Hosts that started together must not retry together.
+        let jitter: u64 = Secret::random(8).expose().iter().map(|byte| u64::from(*byte)).sum();
+        sleep(Duration::from_millis(2000 + jitter * 37 % 3000)).await;
+    }
+}
+
+fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
+    let members = members::all(root)?;
+    if members.is_empty() {
+        return Ok(Outcome::Drained("this host has no etcd member\n".to_owned()));
+    }
+    let _only_command = exclude_other_commands(root)?;
+    let mut is_drained = unit::one(UNIT)?.active_state == "active";
+    for member in &members {
+        is_drained &= !member.is_up()?;
+    }
+    if is_drained {
+        return Ok(Outcome::Drained("this host is already drained\n".to_owned()));
+    }
+    end_unit()?;
+    let _ = fs::remove_file(root.at(OUTCOME));
+    let binary = env::current_exe().map_err(|error| Failed::internal("drain", error))?;
+    let (name, timeout) = (
+        format!("--unit={UNIT}"),
+        format!("--property=TimeoutStartSec={}", ATTEMPT_TIMEOUT.as_secs()),
+    );
+    let arguments = [
+        &name,
+        "--description=Keep the etcd members on this host drained",
+        "--service-type=notify",
+        &timeout,
+        "--collect",
+        "--quiet",
+        &binary.to_string_lossy(),
+        "hold-drain",
+    ];
+    let ran = command::run_with("systemd-run", &arguments, &[], 2 * ATTEMPT_TIMEOUT);
+    let outcome = fs::read(root.at(OUTCOME)).ok();
+    let _ = fs::remove_file(root.at(OUTCOME));
+    match (outcome.and_then(|text| serde_json::from_slice(&text).ok()), ran) {
+        (Some(Outcome::Drained(_)) | None, Err(_)) | (None, Ok(_)) => Err(Failed::new(
+            Kind::UnitFailed,
+            UNIT,
+            "the drain was interrupted, and members may be stopped",
+        )
+        .hint(format!("Read `journalctl -u {UNIT}`, and run `etcd-node resume`."))),
+        (Some(outcome), _) => Ok(outcome),
+    }
+}
+
+/// The command of the transient unit. After a successful attempt, it never returns.
+pub async fn hold() -> Result<String, String> {
+    let socket = env::var("NOTIFY_SOCKET").map_err(|_| "only `drain` may run this command")?;
+    let root = Root::host();
+    let attempted = attempt::run(&root).await;
+    let outcome = attempted.as_ref().map_or_else(|refusal| refusal, |(outcome, _locks)| outcome);
+    record::write(&root.at(OUTCOME), outcome).map_err(sentences)?;
+    // A refusal is a result too, and must not leave a failed unit in the journal.
+    UnixDatagram::unbound()
+        .and_then(|notifier| notifier.send_to(b"READY=1", socket))
+        .map_err(|error| format!("notifying systemd failed: {error}"))?;
+    if attempted.is_ok() {
+        std::future::pending::<()>().await;
+    }
+    Ok(String::new())
+}
+
+/// Ends a drain, and waits until all members on this host are healthy.
+pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
+    let root = Root::host();
+    let at = root.clone();
+    let members = blocking("resume", move || start_members(&at)).await.map_err(sentences)?;
+    let (started, mut report) = (Instant::now(), String::new());
+    for Member { name, query, .. } in &members {
+        let Some(query) = query else { continue };
+        while check_local(&observe::member(&root, query).await).is_err() {
+            if started.elapsed() >= wait.unwrap_or(HEALTH_TIMEOUT) {
+                return Err(format!(
+                    "the drain has ended, but member {name} is not healthy. Do not drain another \
+                     host yet. Read `journalctl -u {name}`, or run `terraform-provider-etcd \
+                     doctor`."
+                ));
+            }
+            sleep(Duration::from_millis(500)).await;
+        }
+        report = format!("{report}member {name} is healthy\n");
+    }
+    Ok(log(&root, "resume", report))
+}
+
+fn start_members(root: &Root) -> Result<Vec<Member>, Failed> {
+    let mut members = members::all(root)?;
+    if members.is_empty() {
+        return Ok(members);
+    }
+    let _only_command = exclude_other_commands(root)?;
+    end_unit()?;
+    members.retain(|member| member.query.is_some());
+    for member in &members {
+        match member.lock(root, "etcd-node resume") {
+            Ok(_lock) => member.start()?,
+            // An apply may have stopped the member on purpose, and starts it itself.
+            Err(failed) if failed.0.kind() == Kind::Locked => {}
+            Err(failed) => return Err(failed),
+        }
+    }
+    Ok(members)
+}
+
+fn exclude_other_commands(root: &Root) -> Result<lock::Lock, Failed> {
+    lock::take(root, "drain", "another etcd-node drain or resume", ATTEMPT_TIMEOUT)
+}
+
+fn end_unit() -> Result<(), Failed> {
+    // This fails if the unit ends by itself meanwhile.
+    let stopped = unit::apply_verb(UNIT, Verb::Stop, false, ATTEMPT_TIMEOUT);
+    if unit::is_up(&unit::one(UNIT)?) { stopped.map(drop) } else { Ok(()) }
+}
+
+fn log(root: &Root, call: &str, report: String) -> String {
+    let outcome = &report.trim().replace('\n', "; ");
+    let line = audit_log::Line { operator: "local", call, owner: "", subject: "host", outcome };
+    audit_log::add(root, &line);
+    report
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn sentences(failed: Failed) -> String {
+    format!("{failed}. {}", failed.0.hint).trim().to_owned()
+}
