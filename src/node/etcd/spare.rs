@@ -18,8 +18,9 @@ pub(super) enum Needed {
     LocalUnhealthy,
     #[error("{0}")]
     Unanswered(String),
-    #[error("{0} is not healthy")]
-    Unhealthy(String),
+    /// The member's name, and the error of its probe, if any, in parentheses.
+    #[error("{0} is not healthy{1}")]
+    Unhealthy(String, String),
     #[error("the other members would not have quorum without this one")]
     NoQuorum,
 }
@@ -66,7 +67,11 @@ fn judge(local: &EtcdFact, others: &[EtcdFact]) -> Result<(), Needed> {
         if !is_it || !allows_maintenance(fact) || fact.leader_id != others[0].leader_id {
             let unstarted = || format!("member {:x}", member.id);
             let name = Some(member.name.clone()).filter(|name| !name.is_empty());
-            return Err(Needed::Unhealthy(name.unwrap_or_else(unstarted)));
+            let cause = match fact.error.as_str() {
+                "" => String::new(),
+                error => format!(" ({}: {error})", fact.endpoint),
+            };
+            return Err(Needed::Unhealthy(name.unwrap_or_else(unstarted), cause));
         }
     }
     let is_allowed = Quorum::of(others.len() + 1).allows_disruption(others.len());
@@ -124,7 +129,7 @@ mod tests {
             member(2, 3),
         ] {
             let refusal = judge(&member(1, 3), &[member(2, 3), faulty]);
-            assert_eq!(refusal, Err(Needed::Unhealthy("m3".to_owned())));
+            assert_eq!(refusal, Err(Needed::Unhealthy("m3".to_owned(), String::new())));
         }
     }
 }

@@ -161,9 +161,10 @@ fn refusal(Member { cluster, name, .. }: &Member, why: &Needed) -> Outcome {
             "member {name} runs, but is not healthy. If it is broken, run `systemctl stop {name}`, \
              and drain again"
         )),
-        Needed::Unhealthy(_) | Needed::Unanswered(_) => {
-            Outcome::NotNow(format!("{reason}. Resume or repair that member, or retry with --wait"))
-        }
+        Needed::Unhealthy(..) | Needed::Unanswered(_) => Outcome::NotNow(format!(
+            "{reason}. Resume or repair that member, or open its client port to this host. With \
+             --wait, this command retries"
+        )),
     }
 }
 

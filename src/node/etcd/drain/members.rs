@@ -7,9 +7,12 @@ use formats::{member, name::Name};
 use crate::{
     etcd::local,
     failure::Failed,
-    files::root::Root,
+    files::{bounded, root::Root},
     proto::{EtcdQuery, control_unit_request::Verb, failure::Kind},
-    state::{ledger::Ledger, lock},
+    state::{
+        ledger::{Ledger, Owner},
+        lock,
+    },
     system::unit,
 };
 
@@ -34,14 +37,35 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
     let ledger = Ledger::load(root)?;
     let clusters = ledger.owners.iter().filter_map(|(name, owner)| {
         let cluster = member::cluster_of(name)?;
-        let mut files =
-            owner.items.keys().filter(|path| path.ends_with(member::CONFIGURATION_SUFFIX));
-        let placed = files.find_map(|path| local::read(root, path).ok());
-        let placed = placed.filter(|_| !member::is_run_by_another_tool(&owner.manifest));
-        let name = placed.as_ref().map(|placed| placed.member.clone()).unwrap_or_default();
-        Some(Member { cluster, name, query: placed.as_ref().map(local::query) })
+        let is_converged = !member::is_run_by_another_tool(&owner.manifest);
+        let mut files = owner.items.keys().filter(|_| is_converged);
+        let found = files.find_map(|path| {
+            let name = path.rsplit('/').next()?.strip_suffix(member::CONFIGURATION_SUFFIX)?;
+            let placed = local::read(root, path).ok();
+            let query = placed.as_ref().map(local::query);
+            Some((name.to_owned(), query.or_else(|| without_names(root, owner, name, path))?))
+        });
+        let (name, query) = found.unzip();
+        Some(Member { cluster, name: name.unwrap_or_default(), query })
     });
     Ok(clusters.collect())
+}
+
+/// After a takeover or a join, certificates may lack the cluster's name. They are valid for the
+/// advertised URLs.
+fn without_names(root: &Root, owner: &Owner, name: &str, configuration: &str) -> Option<EtcdQuery> {
+    let options = member::parse(&bounded::text(&root.at(configuration))?);
+    let text = |option: &str| Some(options.get(option)?.trim_matches('"'));
+    let certificate = format!("/{name}-client.crt");
+    let stem =
+        owner.items.keys().find(|path| path.ends_with(&certificate))?.strip_suffix(".crt")?;
+    Some(EtcdQuery {
+        endpoint: text("advertise-client-urls")?.split(',').next()?.to_owned(),
+        ca_path: text("peer-transport-security.trusted-ca-file")?.to_owned(),
+        certificate_path: format!("{stem}.crt"),
+        key_path: format!("{stem}.key"),
+        ..EtcdQuery::default()
+    })
 }
 
 impl Member {
@@ -64,11 +88,14 @@ impl Member {
         unit::interrupt(&self.unit(), Verb::Stop, limits_drain, JOB_TIMEOUT).map(drop)
     }
 
-    /// Starts the member as a boot would: not if an apply or an operator has disabled it.
     pub(super) fn start(&self) -> Result<(), Failed> {
-        if unit::one(&self.unit())?.unit_file_state == "enabled" {
-            unit::apply_verb(&self.unit(), Verb::Start, true, JOB_TIMEOUT)?;
-        }
-        Ok(())
+        unit::apply_verb(&self.unit(), Verb::Start, true, JOB_TIMEOUT).map(drop)
+    }
+
+    /// Starts the member as a boot would: not if an apply or an operator has disabled it. Fails
+    /// while an apply has the lock, because that may have stopped it on purpose.
+    pub(super) fn resume(&self, root: &Root) -> Result<(), Failed> {
+        let _lock = self.lock(root, "etcd-node resume")?;
+        if unit::one(&self.unit())?.unit_file_state == "enabled" { self.start() } else { Ok(()) }
     }
 }

@@ -103,15 +103,16 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
     let ran = command::run_with("systemd-run", &arguments, &[], 2 * ATTEMPT_TIMEOUT);
     let outcome = fs::read(root.at(OUTCOME)).ok();
     let _ = fs::remove_file(root.at(OUTCOME));
-    match (outcome.and_then(|text| serde_json::from_slice(&text).ok()), ran) {
-        (Some(Outcome::Drained(_)) | None, Err(_)) | (None, Ok(_)) => Err(Failed::new(
-            Kind::UnitFailed,
-            UNIT,
-            "the drain was interrupted, and members may be stopped",
-        )
-        .hint(format!("Read `journalctl -u {UNIT}`, and run `etcd-node resume`."))),
-        (Some(outcome), _) => Ok(outcome),
-    }
+    let failure = match (outcome.and_then(|text| serde_json::from_slice(&text).ok()), ran) {
+        (Some(Outcome::Drained(_)) | None, Err(failed)) => {
+            format!("{failed}: {}", failed.0.output.join(" "))
+        }
+        (None, Ok(_)) => "it has left no result".to_owned(),
+        (Some(outcome), _) => return Ok(outcome),
+    };
+    let hint =
+        format!("Members may be stopped. Read `journalctl -u {UNIT}`, and run `etcd-node resume`.");
+    Err(Failed::new(Kind::UnitFailed, UNIT, format!("the drain failed: {failure}")).hint(hint))
 }
 
 /// The command of the transient unit. After a successful attempt, it never returns.
@@ -135,46 +136,59 @@ pub async fn hold() -> Result<String, String> {
 pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
     let root = Root::host();
     let at = root.clone();
-    let members = blocking("resume", move || start_members(&at)).await.map_err(sentences)?;
-    let (started, mut report) = (Instant::now(), String::new());
-    for Member { name, query, .. } in &members {
-        let Some(query) = query else { continue };
-        while check_local(&observe::member(&root, query).await).is_err() {
-            if started.elapsed() >= wait.unwrap_or(HEALTH_TIMEOUT) {
-                return Err(format!(
-                    "the drain has ended, but member {name} is not healthy. Do not drain another \
-                     host yet. Read `journalctl -u {name}`, or run `terraform-provider-etcd \
-                     doctor`."
-                ));
+    let members = blocking("resume", move || end_drain(&at)).await.map_err(sentences)?;
+    let started = Instant::now();
+    let mut pending: Vec<_> = members.iter().map(|member| (member, false)).collect();
+    loop {
+        let (mut unhealthy, mut reasons) = (Vec::new(), Vec::new());
+        for (member, mut is_started) in pending {
+            let Some(query) = &member.query else { continue };
+            let mut reason = format!("Read `journalctl -u {}`.", member.name);
+            if !is_started {
+                let (at, member) = (root.clone(), member.clone());
+                match blocking("resume", move || member.resume(&at)).await {
+                    Ok(()) => is_started = true,
+                    Err(failed) => reason = format!("It was not started: {}", sentences(failed)),
+                }
             }
-            sleep(Duration::from_millis(500)).await;
+            if check_local(&observe::member(&root, query).await).is_err() {
+                reasons.push(format!("member {} is not healthy. {reason}", member.name));
+                unhealthy.push((member, is_started));
+            }
         }
-        report = format!("{report}member {name} is healthy\n");
+        if unhealthy.is_empty() {
+            let checked = members.iter().filter(|member| member.query.is_some());
+            let lines = checked.map(|member| format!("member {} is healthy\n", member.name));
+            return Ok(log(&root, "resume", lines.collect::<Vec<_>>().concat()));
+        }
+        if started.elapsed() >= wait.unwrap_or(HEALTH_TIMEOUT) {
+            let reasons = reasons.join(" Also, ");
+            return Err(format!(
+                "the drain has ended, but {reasons} Do not reboot another host yet."
+            ));
+        }
+        pending = unhealthy;
+        sleep(Duration::from_millis(500)).await;
     }
-    Ok(log(&root, "resume", report))
 }
 
-fn start_members(root: &Root) -> Result<Vec<Member>, Failed> {
-    let mut members = members::all(root)?;
-    if members.is_empty() {
-        return Ok(members);
-    }
-    let _only_command = exclude_other_commands(root)?;
-    end_unit()?;
-    members.retain(|member| member.query.is_some());
-    for member in &members {
-        match member.lock(root, "etcd-node resume") {
-            Ok(_lock) => member.start()?,
-            // An apply may have stopped the member on purpose, and starts it itself.
-            Err(failed) if failed.0.kind() == Kind::Locked => {}
-            Err(failed) => return Err(failed),
-        }
+fn end_drain(root: &Root) -> Result<Vec<Member>, Failed> {
+    let members = members::all(root)?;
+    if !members.is_empty() {
+        let _only_command = exclude_other_commands(root)?;
+        end_unit()?;
     }
     Ok(members)
 }
 
+/// Also waits for the attempt of a command that was interrupted.
 fn exclude_other_commands(root: &Root) -> Result<lock::Lock, Failed> {
-    lock::take(root, "drain", "another etcd-node drain or resume", ATTEMPT_TIMEOUT)
+    let lock = lock::take(root, "drain", "another etcd-node drain or resume", ATTEMPT_TIMEOUT)?;
+    // The unit's own timeout ends this.
+    while unit::one(UNIT)?.active_state == "activating" {
+        lock::pause();
+    }
+    Ok(lock)
 }
 
 fn end_unit() -> Result<(), Failed> {
