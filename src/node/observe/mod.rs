@@ -18,6 +18,7 @@ mod resolve;
 mod served_certificate;
 mod space;
 mod unresponsive;
+mod v2_keys;
 
 use std::{sync::Arc, time::Duration};
 

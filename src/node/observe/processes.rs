@@ -14,6 +14,7 @@ use formats::{
     name::Name,
 };
 
+use super::v2_keys;
 use crate::{
     failure::Failed,
     files::{bounded, root::Root},
@@ -38,6 +39,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
         let is_unmanaged = ledger.ownership(&path, "") == Ownership::Unknown;
         if is_unmanaged && !process.is_contained && !process.unit.is_empty() {
             process.dependents = unit::dependents(&process.unit)?;
+            process.has_v2_keys = v2_keys::are_stored(Path::new(&format!("/proc/{}", process.pid)));
         }
     }
     let units = unit_file::named(root, "etcd").into_iter();

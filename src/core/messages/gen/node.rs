@@ -565,6 +565,9 @@ pub struct EtcdProcess {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// Whether the data of an unmanaged member has keys of the v2 API.
+    #[prost(bool, tag = "12")]
+    pub has_v2_keys: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

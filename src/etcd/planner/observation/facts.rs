@@ -182,6 +182,8 @@ pub struct Process {
     pub is_enabled: bool,
     /// Units that systemd stops together with its service, each with the directive that says so.
     pub dependents: BTreeMap<String, String>,
+    /// Whether its data has keys of the v2 API.
+    pub has_v2_keys: bool,
 }
 
 /// A user of the host.
@@ -418,7 +420,8 @@ pub struct EtcdFact {
     /// How much of that is in use; the rest is free space in the file.
     #[serde(default)]
     pub database_used_bytes: u64,
-    /// An upper bound on nearly all of its WAL fsync durations; 0 if not requested. Not stored.
+    /// An upper bound on nearly all of its recent WAL fsync durations; 0 if not requested. Not
+    /// stored.
     #[serde(skip)]
     pub disk_ms: u32,
     /// Revision of its key-value store. Not stored.

@@ -139,6 +139,7 @@ pub(crate) fn process(process: proto::EtcdProcess) -> Process {
         is_contained: process.is_contained,
         environment_files: process.environment_files,
         is_enabled: process.is_enabled,
+        has_v2_keys: process.has_v2_keys,
         dependents: process.dependents.into_iter().collect(),
     }
 }

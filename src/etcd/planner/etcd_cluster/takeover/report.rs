@@ -23,6 +23,7 @@ use crate::{
 pub(crate) fn report(state: &ClusterState<'_>, problems: &mut Problems) {
     if state.desired.trust == Trust::Kept {
         members(state, problems);
+        v2_keys(state, problems);
         jobs(state, problems);
     }
 }
@@ -128,6 +129,25 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
         );
     }
     format!("{}: {}.", desired.label(key), parts.join(", "))
+}
+
+/// They are reported even if the v2 API is disabled, because it can be enabled again until the
+/// members converge.
+fn v2_keys(state: &ClusterState<'_>, problems: &mut Problems) {
+    let mut processes = unconverged::members(state).into_iter().filter_map(|found| found.process);
+    if processes.any(|process| process.has_v2_keys) {
+        problems
+            .warning(
+                Config::TAKE_OVER,
+                format!("Cluster {} stores keys of the v2 API", state.desired.name),
+                "They are in no backup, a restore drops them, and they block an upgrade to etcd \
+                 3.6. Deleted ones count until etcd has truncated its write-ahead log.",
+            )
+            .hint(
+                "If you need them, copy them to v3 keys before the members converge, with \
+                 enable-v2 set. See \"v2 API data\" in the guide \"Upgrade etcd\".",
+            );
+    }
 }
 
 fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
