@@ -62,7 +62,7 @@ impl<D: OnHosts> Update<D> {
             problems.push(warning);
             return Assessment { problems, is_status_unknown: true, ..Assessment::default() };
         }
-        let place = if D::LEAVES_LAST { outlook.steps.len() } else { 0 };
+        let place = if view.leaves_first() { 0 } else { outlook.steps.len() };
         outlook.steps.splice(place..place, departures(view));
         outlook.steps.splice(0..0, timer_helper::step(&view.observed));
 

@@ -29,7 +29,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const WHAT: &'static str;
     /// Whether removing or moving a node uninstalls the resource from the node's previous host.
     const MAY_LEAVE: bool = false;
-    /// Whether that happens last, because the other nodes need the previous host until then.
+    /// Whether that always happens last, because the other nodes need the previous host until then.
     const LEAVES_LAST: bool = false;
     /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
     const LEAVES_DEAD_HOSTS: bool = true;
@@ -205,6 +205,7 @@ pub struct PartialUpdate<D> {
 
 /// The input of every decision about a resource.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct View<D: OnHosts> {
     /// The configuration of the last apply; `None` before the first.
     pub before: Option<D>,
@@ -216,6 +217,8 @@ pub struct View<D: OnHosts> {
     pub known: Observed,
     /// The nodes that were observed on a new host.
     pub joining: BTreeSet<NodeKey>,
+    /// Whether the host of such a node may be one that leaves under another key or name.
+    pub rejoins: bool,
     /// Whether the connection settings of any host have changed.
     pub connection_changed: bool,
     /// Whether the change stores settings that a deletion needs, which must succeed even if hosts
@@ -241,6 +244,28 @@ impl<D: OnHosts> View<D> {
         })
     }
 
+    /// Sets `rejoins` from the facts of the joining hosts.
+    pub fn note_joining(&mut self, observed: &Observed) {
+        let Some(before) = &self.before else { return };
+        let leaving = before.leaving(&self.desired);
+        self.rejoins = self.desired.joining(before).iter().any(|key| {
+            let facts = observed.host(key);
+            let is_same = |old: &NodeKey| {
+                let machines = self.known.host(old).zip(facts);
+                before.nodes()[old].host == self.desired.nodes()[key].host
+                    || machines.is_some_and(|(old, new)| old.machine_id == new.machine_id)
+            };
+            facts.is_some_and(|host| host.owner.is_some()) || leaving.iter().any(is_same)
+        });
+    }
+
+    /// Whether the hosts that leave are cleaned up before the other steps. New hosts are set up
+    /// first, unless one of them may be a leaving host, whose clean-up would undo that.
+    pub fn leaves_first(&self) -> bool {
+        let is_kept = |before: &D| self.desired.joining(before).is_empty();
+        !D::LEAVES_LAST && (self.rejoins || self.before.iter().all(is_kept))
+    }
+
     /// A view with only a configuration and facts.
     pub fn of(desired: D, observed: Observed) -> Self {
         Self {
@@ -249,6 +274,7 @@ impl<D: OnHosts> View<D> {
             observed,
             known: Observed::default(),
             joining: BTreeSet::new(),
+            rejoins: false,
             connection_changed: false,
             stores_settings_only: false,
             replaced: None,

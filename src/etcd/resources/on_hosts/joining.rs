@@ -24,7 +24,7 @@ use crate::{
 /// An unreachable host is only a warning, because the same apply may create it.
 pub(crate) async fn check_joining<K: Kind>(
     target: &Target<K::Desired>,
-    view: &View<K::Desired>,
+    view: &mut View<K::Desired>,
     diagnostics: &mut Problems,
 ) -> Facts {
     let Some(before) = &view.before else {
@@ -60,6 +60,7 @@ pub(crate) async fn check_joining<K: Kind>(
         }
     }
     let new_hosts = View { joining, ..View::of(view.desired.clone(), Observed::of(facts.clone())) };
+    view.note_joining(&new_hosts.observed);
     diagnostics.extend(refuse_clones(view, &new_hosts.observed));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
     diagnostics.extend(skew);

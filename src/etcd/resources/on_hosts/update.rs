@@ -141,6 +141,7 @@ async fn try_update<K: Kind>(
         joining: before.as_ref().map(|before| desired.joining(before)).unwrap_or_default(),
         ..View::of(desired.clone(), Observed::of(facts))
     };
+    view.note_joining(&view.observed.clone());
     let age = generation::age(change.prior.common(), &view.observed);
     let behind =
         generation::check::<K>(&change.prior, Some(&generation::planned::<K>(change)), &age);
@@ -162,10 +163,10 @@ async fn try_update<K: Kind>(
             RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
         return Ok(stored::<K>(change, desired, ran, Problems::new()));
     }
-    let mut diagnostics = Problems::new();
-    if !K::Desired::LEAVES_LAST {
-        diagnostics.extend(leave::<K>(&context, change, desired).await?);
-    }
+    // A failed clean-up does not hold up the other hosts.
+    let leaves_first = view.leaves_first();
+    let mut diagnostics =
+        if leaves_first { leave::<K>(&context, change, desired).await } else { Problems::new() };
     let lost = before.as_ref().map(|before| desired.lost(before, &view.observed));
     let lost = lost.unwrap_or_default();
     let mut lockable = view.observed.hosts.clone();
@@ -195,7 +196,8 @@ async fn try_update<K: Kind>(
         let is_as_before = before.as_ref().is_some_and(|before| !before.is_other(desired));
         let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
         if !matches!(error, Error::Blocked(_)) || !is_as_before || !stores_settings {
-            return Err(failure.into());
+            diagnostics.push(failure);
+            return Err(diagnostics);
         }
         failure.severity = Severity::Warning;
         diagnostics.push(failure);
@@ -205,8 +207,11 @@ async fn try_update<K: Kind>(
         return Err(diagnostics::blocked(&what, &reasons, next).into());
     }
     diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
-    if K::Desired::LEAVES_LAST {
-        diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
+    if !leaves_first {
+        diagnostics.extend(leave::<K>(&context, change, desired).await);
+    }
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
     }
     if change.planned.common().generation.is_unknown() {
         generation::record::<K>(hosts, desired, change, &ran.observed, age.next()).await;
@@ -215,31 +220,36 @@ async fn try_update<K: Kind>(
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
-/// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a
-/// warning.
-async fn clean_up_removed_hosts<K: Kind>(
+/// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning
+/// for a cluster or a CA, which has already excluded those hosts.
+async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
 ) -> Problems {
-    let left = leave::<K>(context, change, desired).await;
-    let mut warnings = Problems::new();
-    for mut found in left.unwrap_or_else(|errors| errors).iter().cloned() {
-        if found.severity == Severity::Error {
-            found.severity = Severity::Warning;
-            found.add_line(&format!(
+    let mut problems = try_leave::<K>(context, change, desired).await.unwrap_or_else(|found| found);
+    for problem in problems.0.iter_mut().filter(|problem| problem.is_error()) {
+        if K::Desired::LEAVES_LAST {
+            problem.severity = Severity::Warning;
+            problem.add_line(&format!(
                 "That host is no longer needed. To remove what is left on it, run\n  {}",
                 names::leave_command(&desired.owner(), desired.id())
             ));
+        } else {
+            problem.add_line(&format!(
+                "The host stays in the state, because it still has the {}. Repair it and apply \
+                 again. If it is beyond repair, power it off, set forget_unreachable = true, and \
+                 apply. New hosts are set up, but not in the state until then. To revert instead, \
+                 run this on each of them:\n  {}",
+                K::Desired::WHAT,
+                names::leave_command(&desired.owner(), desired.id())
+            ));
         }
-        warnings.push(found);
     }
-    warnings
+    problems
 }
 
-/// Removes the resource from hosts that are no longer among its nodes. This usually comes first:
-/// the host may remain under another name, and is then set up again.
-async fn leave<K: Kind>(
+async fn try_leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
