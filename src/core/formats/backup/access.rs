@@ -38,6 +38,20 @@ impl Rules {
             && !(self.is_saved && self.revision < snapshot.revision)
     }
 
+    /// The names of the users that can log in.
+    pub fn users_with_password(&self) -> Vec<String> {
+        let users = self.buckets.get("authUsers").into_iter().flatten();
+        let names = users.filter_map(|(name, user)| {
+            let (name, user) = (hex::decode(name).ok()?, hex::decode(user).ok()?);
+            // In `authpb.User`, the name's tag and length come first. The password is field 2, and
+            // is omitted if it is empty.
+            let length_bytes = user.iter().skip(1).position(|byte| *byte < 0x80)? + 1;
+            let has_password = user.get(1 + length_bytes + name.len()) == Some(&0x12);
+            has_password.then(|| String::from_utf8_lossy(&name).into_owned())
+        });
+        names.filter(|_| self.is_enabled).collect()
+    }
+
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok()
     }
@@ -171,6 +185,21 @@ impl RecordName {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lists_the_users_that_have_a_password() {
+        let user = |name: &str, rest: &[u8]| {
+            let encoded = [&[0x0a, 3], name.as_bytes(), rest].concat();
+            (hex::encode(name), hex::encode(encoded))
+        };
+        let users =
+            [user("app", b"\x12\x02pw\x1a\x01r"), user("web", b"\x1a\x01r"), user("new", b"")];
+        let mut rules =
+            Rules { buckets: [("authUsers".to_owned(), users.into())].into(), ..rules(2) };
+        assert_eq!(rules.users_with_password(), ["app"]);
+        rules.is_enabled = false;
+        assert_eq!(rules.users_with_password(), [""; 0]);
+    }
 
     fn rules(revision: u64) -> Rules {
         Rules {

@@ -3,7 +3,7 @@
 use host::proto::ReadRulesRequest;
 use model::{Problem, Problems};
 use planner::{
-    backup::RestoreConfig,
+    backup::{RestoreConfig, access::Rules},
     config::reports::Reports,
     etcd_cluster::{
         ClusterState, Config, RestoredAccess, View, backup_in_progress, is_restore_pending,
@@ -87,18 +87,29 @@ pub(super) async fn query(
         let revoked = of_snapshot.chain(&found.saved.revoked).flatten().copied().collect();
         view.observed = view.observed.clone().with_revoked(&revoked);
     }
-    let detail =
-        format!("{} {}", describe(view, &found, is_new), describe_access(view, &found, !is_new));
+    let access = restored_access(view, &found, !is_new);
+    let paragraphs = [
+        describe_loss(view, &found, is_new),
+        describe(view, &found, is_new),
+        describe_access(view, &found, access),
+    ];
     diagnostics.push(
         Problem::warning(
             format!("Cluster {name} will be restored from {}", found.name),
-            host::shown(&detail),
+            paragraphs.map(|text| host::shown(&text)).join("\n\n"),
         )
         .at(place),
     );
-    if stage == Stage::PlanChange && view.desired.keeps_rules() {
-        diagnostics.extend(check_rules_are_readable(hosts, view).await);
-    }
+    let rules = if is_new {
+        found.saved.rules.as_ref().map(|(rules, _)| rules.clone())
+    } else if view.desired.keeps_rules() {
+        current_rules(hosts, view, diagnostics).await
+    } else {
+        None
+    };
+    let users = rules.map(|rules| rules.users_with_password());
+    let users = users.map(|users| users.iter().map(|user| host::shown(user)).collect::<Vec<_>>());
+    diagnostics.0.extend(access.warn_of_logins(&view.desired, users.as_deref()));
     if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
         restored::note_lost_rules(hosts.context(), name);
         // Core plans again before the apply, and compares only attributes.
@@ -126,11 +137,9 @@ pub(super) async fn query(
 }
 
 /// An in-place restore reads the current users and roles, which must fit in one response.
-async fn check_rules_are_readable(hosts: &Hosts, view: &View) -> Problems {
+async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Problems) -> Option<Rules> {
     let desired = &view.desired;
-    let Some(key) = desired.nodes.keys().find(|key| view.observed.is_healthy(key)) else {
-        return Problems::new();
-    };
+    let key = desired.nodes.keys().find(|key| view.observed.is_healthy(key))?;
     let request = ReadRulesRequest {
         data_path: view.observed.located(desired, key).paths(key).data,
         saved_path: names::restored_rules(&desired.name, key),
@@ -143,10 +152,24 @@ async fn check_rules_are_readable(hosts: &Hosts, view: &View) -> Problems {
                 "The users and roles of cluster {} cannot be kept in a restore",
                 desired.name
             );
-            error.problem(summary).at(Config::RESTORE.member(RestoreConfig::FROM)).into()
+            diagnostics
+                .push(error.problem(summary).at(Config::RESTORE.member(RestoreConfig::FROM)));
+            None
         }
-        _ => Problems::new(),
+        read => Rules::parse(read.ok()?.rules.first()?),
     }
+}
+
+fn describe_loss(view: &View, found: &Backup, is_new: bool) -> String {
+    let taken = found.manifest.as_ref().map(|manifest| rfc3339(manifest.taken_ms));
+    let after = taken.unwrap_or_else(|| "that snapshot was taken".to_owned());
+    let writes = found.replay.lost_writes.clone();
+    format!(
+        "{} {}{}.",
+        writes.unwrap_or_else(|| format!("All writes after {after}")),
+        if is_new { "will be missing" } else { "will be lost" },
+        if view.answers.is_backup_moving { ", unless a newer point is saved first" } else { "" }
+    )
 }
 
 fn describe(view: &View, found: &Backup, is_new: bool) -> String {
@@ -196,9 +219,9 @@ fn describe(view: &View, found: &Backup, is_new: bool) -> String {
     detail
 }
 
-fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
+fn restored_access(view: &View, found: &Backup, is_in_place: bool) -> RestoredAccess {
     let mut members = view.desired.nodes.keys().filter_map(|key| view.observed.member(key));
-    let access = RestoredAccess {
+    RestoredAccess {
         is_enabled_now: members.any(|etcd| etcd.is_authentication_on),
         is_in_place,
         saved_ms: found
@@ -209,13 +232,16 @@ fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
             .map(|(_, at_ms)| *at_ms),
         has_record: found.saved.revoked.is_some(),
         revoked: (&view.known.revoked() | &view.observed.revoked()).len(),
-    };
+    }
+}
+
+fn describe_access(view: &View, found: &Backup, access: RestoredAccess) -> String {
     let error = found
         .saved
         .error
         .as_ref()
         .map(|why| format!("The record {why}, so changes of access may be missing. "));
-    let newer = found.saved.newer_id.as_ref().filter(|_| !is_in_place).map(|id| {
+    let newer = found.saved.newer_id.as_ref().filter(|_| !access.is_in_place).map(|id| {
         format!(
             " The cluster with the ID {id} has saved newer users and roles, which are not used."
         )

@@ -96,6 +96,8 @@ pub(crate) struct Replay {
     pub(crate) revision: i64,
     /// Sentences for the plan.
     pub(crate) remarks: Vec<String>,
+    /// The writes after its end, for the plan.
+    pub(crate) lost_writes: Option<String>,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;

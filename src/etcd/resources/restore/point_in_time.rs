@@ -112,6 +112,7 @@ impl Deltas<'_> {
                 replay.deltas.extend(try_join_all(opened).await?);
             }
             replay.remarks.push(recovery.describe(target));
+            replay.lost_writes = Some(recovery.lost_writes(target));
             replay.revision = recovery.revision;
         }
         Ok(replay)

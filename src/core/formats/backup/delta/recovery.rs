@@ -202,6 +202,19 @@ impl Recovery {
             (_, None) => text,
         }
     }
+
+    /// The writes that it does not return, as the subject of a sentence.
+    pub fn lost_writes(&self, target: RecoveryTarget) -> String {
+        match (target, self.point_s) {
+            (RecoveryTarget::Time(at_s), Some(point_s)) if at_s > point_s => format!(
+                "All writes after {}, which is {} s before to_time,",
+                time(point_s),
+                at_s - point_s
+            ),
+            (_, Some(point_s)) => format!("All writes after {}", time(point_s)),
+            (_, None) => format!("All writes after revision {}", self.revision),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Who has access after a restore (ADR 35).
 
+use model::Problem;
+
 use crate::{etcd_cluster::change::Desired, timestamp::rfc3339};
 
 /// What a restore knows about access, besides the snapshot.
@@ -26,6 +28,29 @@ impl Desired {
 }
 
 impl RestoredAccess {
+    /// Warns that tokens do not survive the restore. A token contains a raft index, which a restore
+    /// resets, and a member does not answer before it has reached that index. `users` are those
+    /// with a password, if they are known.
+    pub fn warn_of_logins(self, desired: &Desired, users: Option<&[String]>) -> Option<Problem> {
+        let who = match users {
+            Some([]) => return None,
+            Some(users) => format!("Clients with the password of {}", users.join(", ")),
+            None if self.is_enabled_now || desired.keeps_rules() => {
+                "Any clients that use a password".to_owned()
+            }
+            None => return None,
+        };
+        let detail = format!(
+            "{who} must log in again, because their tokens stop working. Some do not until they \
+             are restarted: Patroni leaves PostgreSQL without a primary meanwhile."
+        );
+        let hint = "Restart these clients after the apply. Before it, pause Patroni, as in \
+                    \"Restore the cluster\" in the guide \"Connect clients\".";
+        let summary =
+            format!("Cluster {}: clients with a password must log in again", desired.name);
+        Some(Problem::warning(summary, detail).with_hint(hint))
+    }
+
     /// Sentences for the plan.
     pub fn describe(self, desired: &Desired) -> String {
         let rules = match self.saved_ms {
