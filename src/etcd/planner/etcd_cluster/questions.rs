@@ -49,6 +49,8 @@ pub struct Answers {
     pub registered: Option<Registered>,
     /// The certificates above those of the members, as far as they are known.
     pub authorities: Vec<Certificate>,
+    /// This run generates the root of the CA, so only this provider has issued certificates.
+    pub is_root_new: bool,
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// That backup is only the latest one so far, and the apply chooses again.

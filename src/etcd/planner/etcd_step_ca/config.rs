@@ -140,3 +140,16 @@ fn common() -> Block {
                       keys. If `false`, the directory is moved aside and stays on the hosts.",
     })
 }
+
+impl Config {
+    /// Whether its creation generates a root, below which no other tool has issued certificates.
+    pub fn generates_root(&self) -> bool {
+        let origins = [
+            &self.parent_root,
+            &self.import_certificate,
+            &self.import_certificate_file,
+            &self.take_over_unit,
+        ];
+        self.restore.is_null() && origins.iter().all(|origin| origin.is_null())
+    }
+}

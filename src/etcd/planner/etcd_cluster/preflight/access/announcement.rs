@@ -54,6 +54,12 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, problems: &mut Problem
             losses.push(caller);
         }
     }
+    if before.is_none() && view.answers.is_root_new && !new.has_other_signers {
+        // The provider issues no certificate without names.
+        gains.retain(|caller| {
+            *caller != Caller::Nameless || new.admission != Admission::Constrained
+        });
+    }
     if gains.is_empty() && losses.is_empty() {
         return;
     }
@@ -238,6 +244,16 @@ mod tests {
             Can act as root: certificates of current and former members.
             Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
         "]].assert_eq(&texts.join("\n"));
+    }
+
+    #[test]
+    fn a_first_apply_with_the_gateway_has_no_warning() {
+        let gateway = combination(1);
+        let mut view = View::of(gateway.clone(), Observed::default());
+        view.answers.is_root_new = true;
+        let mut problems = Problems::new();
+        announce(&view, &ClusterState::new(&gateway, &view.observed), &mut problems);
+        assert_eq!(problems, Problems::new());
     }
 
     #[test]
