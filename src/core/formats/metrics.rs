@@ -7,6 +7,9 @@ use crate::name::Name;
 /// The certificates on a host, and their CAs.
 pub const CERTIFICATES_FILE: &str = "/var/lib/etcd-node/metrics/certificates.prom";
 
+/// The version of the helper that timers run.
+pub const HELPER_FILE: &str = "/var/lib/etcd-node/metrics/helper.prom";
+
 /// What a backup schedule is configured to do. An apply writes it.
 pub fn schedule_file(schedule: &Name) -> String {
     format!("/var/lib/etcd-node/metrics/schedule-{schedule}.prom")

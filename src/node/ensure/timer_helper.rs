@@ -7,6 +7,7 @@ use std::{
     path::Path,
 };
 
+use formats::metrics::{Gauges, HELPER_FILE};
 use semver::Version;
 
 use super::directory::create_parents;
@@ -51,6 +52,10 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     atomic::sync_directory(&cached)
         .and_then(|()| atomic::sync_parent(&cached))
         .map_err(|error| Failed::io("writing", &cached, &error))?;
+    let mut gauges = Gauges::default();
+    let version = [("version", record::VERSION)];
+    gauges.add(("etcd_node_info", "The version of the helper that timers run."), &version, 1);
+    record::write_metrics(root, HELPER_FILE, &gauges)?;
     atomic::link(&current, &directory)?;
     Ok(if before.is_some() { Outcome::Updated } else { Outcome::Added })
 }

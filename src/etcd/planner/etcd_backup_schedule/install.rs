@@ -1,5 +1,6 @@
 //! The files and units of a backup schedule.
 
+use formats::metrics::{Gauges, schedule_file};
 use model::Path;
 
 use super::{
@@ -7,7 +8,7 @@ use super::{
     config::{Config, RehearsalConfig},
     desired::{Cluster, Desired},
     point_in_time,
-    schedule::interval_bound_days,
+    schedule::{interval_bound_days, interval_s},
     time_zone,
 };
 use crate::{
@@ -235,8 +236,31 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     // next plan repeat this step.
     items.extend(unwanted(desired, key).into_iter().map(Item::Absent));
     items.extend(files(desired, key).into_iter().map(Item::File));
-    items.push(Item::Reload);
+    items.extend([Item::File(schedule_metrics(desired)), Item::Reload]);
     items
+}
+
+/// The interval by which alerts judge the age of backups. It is not among the [`files`], because
+/// earlier releases did not write it, and an upgrade must plan nothing for it.
+fn schedule_metrics(desired: &Desired) -> RenderedFile {
+    let mut gauges = Gauges::default();
+    let (cluster, schedule) =
+        (("cluster", desired.cluster.name.as_str()), ("schedule", desired.name.as_str()));
+    for (timer, is_configured) in
+        [("deltas", desired.deltas.is_some()), ("rehearsal", desired.rehearsal.is_some())]
+    {
+        gauges.add(
+            ("etcd_backup_timer_enabled", "Whether the schedule has this timer."),
+            &[cluster, schedule, ("timer", timer)],
+            (desired.is_enabled && is_configured).into(),
+        );
+    }
+    gauges.add(
+        ("etcd_backup_interval_seconds", "Longest time between two backups; 0 if disabled."),
+        &[cluster, schedule],
+        if desired.is_enabled { interval_s(&desired.calendar) } else { 0 },
+    );
+    RenderedFile::public(schedule_file(&desired.name), gauges.to_string())
 }
 
 /// The paths to observe on a host.

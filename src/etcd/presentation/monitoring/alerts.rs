@@ -16,14 +16,26 @@ struct Alert {
     summary: &'static str,
 }
 
-fn rules() -> Vec<Alert> {
-    let rule = |name, expression: &str, pending_for, severity, summary| Alert {
-        name,
-        expression: expression.to_owned(),
-        pending_for,
-        severity,
-        summary,
-    };
+/// Excludes clusters in which a member has just started. A rolling restart changes the leader and
+/// drops proposals, and each restarted member counts its first leader as a change.
+const UNLESS_RESTARTED: &str = "unless on (cluster) (time() - max by (cluster) \
+                                (process_start_time_seconds{job=\"etcd\"}) < 1200)";
+
+const BACKUP_INTERVAL: &str = "max by (cluster, schedule) (etcd_backup_interval_seconds)";
+
+const MEMBERS: &str = "count by (cluster) (up{job=\"etcd\"})";
+
+fn rule(
+    name: &'static str,
+    expression: &str,
+    pending_for: &'static str,
+    severity: &'static str,
+    summary: &'static str,
+) -> Alert {
+    Alert { name, expression: expression.to_owned(), pending_for, severity, summary }
+}
+
+fn member_rules() -> Vec<Alert> {
     vec![
         rule(
             "EtcdHasNoQuorum",
@@ -65,8 +77,11 @@ fn rules() -> Vec<Alert> {
         ),
         rule(
             "EtcdChangesItsLeaderOften",
-            "max by (cluster) \
-             (increase(etcd_server_leader_changes_seen_total{job=\"etcd\"}[15m])) >= 4",
+            &format!(
+                "max by (cluster) \
+                 (increase(etcd_server_leader_changes_seen_total{{job=\"etcd\"}}[15m])) >= 4 \
+                 {UNLESS_RESTARTED}"
+            ),
             "5m",
             "warning",
             "etcd cluster {{ $labels.cluster }} had {{ $value | humanize }} leader changes in 15 \
@@ -74,15 +89,41 @@ fn rules() -> Vec<Alert> {
         ),
         rule(
             "EtcdProposalsFail",
-            "sum by (cluster) (increase(etcd_server_proposals_failed_total{job=\"etcd\"}[15m])) > \
-             5",
+            &format!(
+                "sum by (cluster) \
+                 (increase(etcd_server_proposals_failed_total{{job=\"etcd\"}}[15m])) > 5 \
+                 {UNLESS_RESTARTED}"
+            ),
             "5m",
             "warning",
             "Raft proposals in etcd cluster {{ $labels.cluster }} are failing",
         ),
         rule(
+            "EtcdRestartsOften",
+            "changes(process_start_time_seconds{job=\"etcd\"}[1h]) > 10 or \
+             changes(process_start_time_seconds{job=\"etcd\"}[6h]) > 15",
+            "5m",
+            "warning",
+            "etcd member {{ $labels.instance }} of {{ $labels.cluster }} keeps restarting",
+        ),
+    ]
+}
+
+/// The gauges of a timer stay when an apply disables it.
+fn unless_disabled(timer: &str) -> String {
+    format!("unless on (cluster, schedule) etcd_backup_timer_enabled{{timer=\"{timer}\"}} == 0")
+}
+
+fn backup_rules() -> Vec<Alert> {
+    vec![
+        // A schedule that an earlier release installed reports no interval.
+        rule(
             "EtcdBackupIsOld",
-            "time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > 2 * 86400",
+            &format!(
+                "time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > (2 * \
+                 {BACKUP_INTERVAL} or 2 * 86400 * group by (cluster, schedule) \
+                 (etcd_backup_timestamp_seconds)) unless {BACKUP_INTERVAL} == 0"
+            ),
             "10m",
             "warning",
             "The latest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old",
@@ -95,9 +136,20 @@ fn rules() -> Vec<Alert> {
             "Backups of {{ $labels.cluster }} are failing on at least one host",
         ),
         rule(
+            "EtcdBackupIsSuperseded",
+            "etcd_backup_superseded == 1",
+            "1m",
+            "warning",
+            "{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because a \
+             recovered cluster supersedes it",
+        ),
+        rule(
             "EtcdBackupIsNotRehearsed",
-            "time() - max by (cluster, schedule) (etcd_backup_rehearsal_timestamp_seconds) > 2 * \
-             max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds)",
+            &format!(
+                "time() - max by (cluster, schedule) (etcd_backup_rehearsal_timestamp_seconds) > 2 \
+                 * max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds) {}",
+                unless_disabled("rehearsal")
+            ),
             "10m",
             "warning",
             "The last successful restore test of {{ $labels.cluster }} was {{ $value | \
@@ -105,12 +157,108 @@ fn rules() -> Vec<Alert> {
         ),
         rule(
             "EtcdRecoveryPointIsOld",
-            "time() - max by (cluster, schedule) (etcd_backup_recovery_point_timestamp_seconds) > \
-             3 * max by (cluster, schedule) (etcd_backup_recovery_point_interval_seconds)",
+            &format!(
+                "time() - max by (cluster, schedule) \
+                 (etcd_backup_recovery_point_timestamp_seconds) > 3 * max by (cluster, schedule) \
+                 (etcd_backup_recovery_point_interval_seconds) {}",
+                unless_disabled("deltas")
+            ),
             "5m",
             "warning",
             "The newest recovery point of {{ $labels.cluster }} is {{ $value | humanizeDuration \
              }} old",
+        ),
+    ]
+}
+
+fn certificate_rules() -> Vec<Alert> {
+    let [expiry, due] = ["expiry", "renewal_due"]
+        .map(|event| format!("etcd_node_certificate_{event}_timestamp_seconds"));
+    vec![
+        // Renewal is due when a third of the lifetime is left.
+        rule(
+            "EtcdCertificateExpiresSoon",
+            &format!(
+                "{expiry} - time() < clamp_max(etcd_node_certificate_lifetime_seconds / 6, 30 * \
+                 86400)"
+            ),
+            "1m",
+            "critical",
+            "{{ $labels.path }} on {{ $labels.instance }} is about to expire, has expired or is \
+             missing",
+        ),
+        // A failed dry run is repeated with each run of the timer.
+        rule(
+            "EtcdCertificateRenewalFails",
+            &format!(
+                "time() - (etcd_node_certificate_dry_run_failure_timestamp_seconds > 0) > 3600 or \
+                 time() - {due} > clamp_max(({expiry} - {due}) / 4, 7200)"
+            ),
+            "1m",
+            "warning",
+            "{{ $labels.path }} on {{ $labels.instance }} cannot be renewed, or its renewal is \
+             overdue",
+        ),
+        // Each host probes every 15 to 20 minutes, so this outlasts one probe during a restart. A
+        // standby may be stopped.
+        rule(
+            "EtcdCaIsDown",
+            "min by (ca) (max by (ca, instance) (etcd_node_ca_up)) == 0",
+            "25m",
+            "warning",
+            "CA {{ $labels.ca }} is stopped, or a host cannot reach it",
+        ),
+        rule(
+            "EtcdCaExpiresSoon",
+            "min by (owner) (etcd_node_certificate_issuer_expiry_timestamp_seconds) - time() < 90 \
+             * 86400",
+            "10m",
+            "warning",
+            "The CA of {{ $labels.owner }} expires in {{ $value | humanizeDuration }}",
+        ),
+    ]
+}
+
+/// A report that is missing must not look like a healthy one. A new host first reports within 20
+/// minutes.
+fn report_rules() -> Vec<Alert> {
+    vec![
+        rule(
+            "EtcdIsNotScraped",
+            "absent(up{job=\"etcd\"})",
+            "10m",
+            "warning",
+            "Prometheus has no targets in the job etcd",
+        ),
+        rule(
+            "EtcdHostMetricsAreMissing",
+            &format!(
+                "{MEMBERS} > (count by (cluster) (time() - etcd_node_report_timestamp_seconds < \
+                 3600) or 0 * {MEMBERS})"
+            ),
+            "30m",
+            "warning",
+            "A host of {{ $labels.cluster }} does not report its certificates: check its \
+             node_exporter and its renewal timers",
+        ),
+        rule(
+            "EtcdBackupMetricsAreMissing",
+            &format!(
+                "{BACKUP_INTERVAL} > 0 unless on (cluster, schedule) etcd_backup_timestamp_seconds"
+            ),
+            "30m",
+            "warning",
+            "No host reports the backups of {{ $labels.cluster }}",
+        ),
+        // Releases before 0.5.0 write only the first of these gauges.
+        rule(
+            "EtcdTimersAreOutdated",
+            "etcd_backup_failures unless etcd_backup_superseded unless on (instance) \
+             etcd_node_info",
+            "30m",
+            "warning",
+            "The timers on {{ $labels.instance }} run an etcd-node with known faults: apply with \
+             the current provider",
         ),
     ]
 }
@@ -122,7 +270,8 @@ pub fn alerts() -> String {
         "# Generated by terraform-provider-etcd. The targets of the `etcd` job need a `cluster` \
          label.\ngroups:\n  - name: etcd\n    rules:\n",
     );
-    for alert in rules() {
+    let rules = [member_rules(), backup_rules(), certificate_rules(), report_rules()];
+    for alert in rules.into_iter().flatten() {
         let _ = write!(
             text,
             "      - alert: {}\n        expr: {}\n        for: {}\n        labels:\n          \
@@ -133,7 +282,10 @@ pub fn alerts() -> String {
             alert.pending_for,
             alert.severity,
             quoted(alert.summary),
-            quoted("Run terraform-provider-etcd doctor {{ $labels.cluster }}"),
+            quoted(
+                "Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else \
+                 }}status{{ end }}"
+            ),
         );
     }
     text

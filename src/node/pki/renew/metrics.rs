@@ -35,11 +35,6 @@ fn renewals(root: &Root, owner: &Owner) -> Vec<(String, String)> {
 pub(super) async fn write(root: &Root) {
     let Ok(ledger) = Ledger::current(root) else { return };
     let (mut gauges, mut issuers) = (Gauges::default(), BTreeSet::new());
-    gauges.add(
-        ("etcd_node_info", "The version of the helper that the timers run."),
-        &[("version", record::VERSION)],
-        1,
-    );
     for (name, owner) in &ledger.owners {
         let renewals = renewals(root, owner);
         let cluster = cluster_of(name);

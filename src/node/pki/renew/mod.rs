@@ -288,7 +288,11 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
     };
     match answer.and_then(reqwest::Response::error_for_status) {
         Ok(_) => Ok(()),
-        Err(error) if error.is_timeout() => Err(late(SLOW_TIMEOUT)),
+        Err(error) if error.is_timeout() => Err(format!(
+            "{}, although it accepts connections: the CA is overloaded, or the link's MTU is too \
+             large",
+            late(SLOW_TIMEOUT)
+        )),
         Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
     }
 }
