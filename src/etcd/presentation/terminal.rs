@@ -11,8 +11,7 @@ use crate::{
     tables::{self, Cell, Table},
 };
 
-const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/\
-                                 docs/guides/when-hosts-die.md#quorum-is-lost";
+const GUIDES: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides";
 
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {
@@ -92,11 +91,14 @@ fn instructions(action: &Action, cli: &str) -> Vec<String> {
     match action {
         Action::Run(command) => vec![command.clone()],
         Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
-        Action::RecoverQuorum => vec![QUORUM_LOSS_GUIDE.to_owned()],
+        Action::RecoverQuorum => vec![format!("{GUIDES}/when-hosts-die.md#quorum-is-lost")],
+        Action::RestoreBackup => vec![format!("{GUIDES}/backup-and-restore.md#5-restore")],
         Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],
         Action::Inspect { host, command } => vec![format!("ssh {host} sudo {command}")],
         Action::OpenCaPort(port) => {
-            vec![format!("allow this host to reach TCP port {port} of the CA")]
+            vec![format!(
+                "check that step-ca runs, and allow this host to reach its TCP port {port}"
+            )]
         }
     }
 }

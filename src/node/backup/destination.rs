@@ -24,5 +24,10 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
 pub(super) fn store_failure(error: store::Error) -> Failed {
     let kind = if error.is_transient() { Kind::NotYet } else { Kind::CommandFailed };
-    Failed::new(kind, "backup", error.to_string()).hint(error.hint())
+    let rotation = if error.kind == store::Kind::Denied {
+        "A rotated key reaches the hosts only when the schedule's secrets_version changes. "
+    } else {
+        ""
+    };
+    Failed::new(kind, "backup", error.to_string()).hint(format!("{rotation}{}", error.hint()))
 }

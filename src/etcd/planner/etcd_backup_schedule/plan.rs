@@ -38,10 +38,19 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     finding::drift(desired, observed, |key, host| findings(desired, observed, key, host))
 }
 
-/// The drift on the host of one node.
-pub(crate) fn drift_on(desired: &Desired, observed: &Observed, node: &NodeKey) -> Vec<String> {
+/// The drift on the host of one node, in its installation or else in the results of its runs.
+pub(crate) fn drift_on(
+    desired: &Desired,
+    observed: &Observed,
+    node: &NodeKey,
+    is_installation: bool,
+) -> Vec<String> {
     finding::drift(desired, observed, |key, host| {
-        if key == node { findings(desired, observed, key, host) } else { Vec::new() }
+        let mut found = findings(desired, observed, key, host);
+        found.retain(|one| {
+            key == node && matches!(one.step, Step::Install { .. }) == is_installation
+        });
+        found
     })
 }
 

@@ -157,6 +157,12 @@ pub enum Blocker {
          recovery\""
     )]
     DataLostWithoutQuorum { node: Location },
+    #[error(
+        "no member has data, because the data directories on all hosts are empty. If a disk is \
+         only unmounted, mount it. Otherwise, restore the latest backup in place: add a `restore` \
+         block with from = \"latest\" and a new trigger, as in the guide \"Backup and restore\""
+    )]
+    AllDataLost,
     #[error("the data of {node} is lost, but {reason}")]
     UnsafeReplacement { node: Location, reason: Unsafe },
     #[error(

@@ -89,8 +89,9 @@ pub use state::inputs::origin::{Origin, Pair};
 pub use state::inputs::versions::downgrade_blocks_start;
 pub use state::interrupted_join::{added, notes_before};
 pub use state::lineage::{incarnation, lineage, next_incarnation};
+pub(crate) use state::network::reachability::blocked_ports;
 pub use state::network::reachability::{
-    cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
+    client_ports, cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
 };
 pub use state::old_cluster::{OldPeer, may_have_old_members, old_peer};
 pub use step::{Removal, Step};

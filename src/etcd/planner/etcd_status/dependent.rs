@@ -50,8 +50,15 @@ impl Dependent {
     pub fn backup_schedule(desired: &etcd_backup_schedule::Desired, observed: &Observed) -> Self {
         let on = |node: &Node| Cause::BackupSchedule(desired.name.clone(), node.host.clone());
         let drift = desired.nodes.iter().flat_map(|(key, node)| {
-            let sentences = etcd_backup_schedule::drift_on(desired, observed, key).into_iter();
-            sentences.map(move |sentence| Symptom::new(Health::Warning, on(node), sentence))
+            [(true, Cause::Resource), (false, on(node))].into_iter().flat_map(
+                |(is_installation, cause)| {
+                    let sentences =
+                        etcd_backup_schedule::drift_on(desired, observed, key, is_installation);
+                    sentences
+                        .into_iter()
+                        .map(move |text| Symptom::new(Health::Warning, cause.clone(), text))
+                },
+            )
         });
         let cause = match desired.nodes.iter().find(|(key, _)| observed.host(key).is_some()) {
             Some((_, node)) => on(node),

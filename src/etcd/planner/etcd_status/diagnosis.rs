@@ -2,6 +2,7 @@
 //! each.
 
 use super::{
+    authority::Authority,
     cluster::Cluster,
     dependent::Dependent,
     health::{Cause, Health, Symptom},
@@ -9,7 +10,8 @@ use super::{
 };
 use crate::{
     backup::log_file,
-    etcd_cluster::{ClusterState, Desired, cut_off, firewall_hint_for_peers, names},
+    config::{address::host_port, shell::quote},
+    etcd_cluster::{ClusterState, Desired, blocked_ports, names},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     release::version,
@@ -39,6 +41,8 @@ pub enum Action {
     PlanAndApply,
     /// Follow the guide for recovery from quorum loss.
     RecoverQuorum,
+    /// Follow the guide for a restore in place.
+    RestoreBackup,
     /// Check that this host accepts SSH connections.
     CheckSsh(String),
     /// Run a diagnostic command as root.
@@ -50,29 +54,37 @@ pub enum Action {
     },
     /// Run a command that changes nothing on the controller.
     Run(String),
-    /// Allow connections to this port of the CA.
+    /// Check that the CA runs, and allow connections to this port of it.
     OpenCaPort(u16),
 }
 
 /// Returns all findings, most severe first. `observed` has more facts than a plan collects: peer
-/// connectivity, the logs of failed units, and disk latency.
-pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]) -> Vec<Finding> {
+/// connectivity, the logs of failed units, and disk latency. `ca` is the cluster's CA, if it was
+/// observed.
+pub fn diagnose(
+    desired: &Desired,
+    observed: &Observed,
+    dependents: &[Dependent],
+    ca: Option<&Authority>,
+) -> Vec<Finding> {
     let problems = Cluster::new(desired, observed, dependents).problems.into_iter();
     let mut findings: Vec<Finding> = problems
         .map(|problem| Finding { action: action(desired, observed, &problem.cause), problem })
         .collect();
     findings
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
-    let keys: Vec<&NodeKey> = desired.nodes.keys().collect();
     let state = &ClusterState::new(desired, observed);
-    let blocked = cut_off(state, &keys);
-    if !blocked.is_empty() {
-        let hint = firewall_hint_for_peers(state);
-        findings.push(warning(format!("{}: {hint}", blocked.join("; ")), None));
+    let blocked = blocked_ports(state);
+    if blocked.is_empty() {
+        findings.extend(state.nodes().filter_map(|key| stalled_member(state, key)));
     }
+    findings.extend(blocked.into_iter().map(|sentence| warning(sentence, None)));
+    let is_ca_needed = hosts(desired, observed).any(|(_, host)| !host.ca_error.is_empty());
+    let failed_ca = ca.filter(|ca| is_ca_needed && ca.health > Health::Warning);
+    findings.extend(failed_ca.into_iter().flat_map(ca_findings));
     for (key, host) in hosts(desired, observed) {
         findings.extend(slow_disk(desired, key, host));
-        findings.extend(unreachable_ca(desired, key, host));
+        findings.extend(unreachable_ca(desired, key, host, failed_ca.is_some()));
     }
     findings.extend(clock_skew(desired, observed));
     findings.extend(vulnerable_version(desired));
@@ -95,6 +107,7 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
 fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Action> {
     match cause {
         Cause::QuorumLost => Some(Action::RecoverQuorum),
+        Cause::DataLost => Some(Action::RestoreBackup),
         // Each unreachable host has a finding of its own, and the diagnosis of a split brain
         // includes the commands.
         Cause::HostsUnreachable | Cause::SplitBrain => None,
@@ -151,11 +164,46 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
     })
 }
 
-fn unreachable_ca(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
+/// A member that answers and connects to a healthy peer, and still has no quorum. Small packets
+/// pass, and larger ones such as a TLS handshake may not.
+fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Finding> {
+    let desired = state.desired;
+    let accepted = &state.host(key)?.accepted;
+    let mut peers = state.healthy_nodes().map(|peer| &desired.nodes[peer].advertise);
+    let peer = peers.find(|peer| accepted.contains(&host_port(peer, desired.peer_port)))?;
+    let member = state.response(key)?;
+    let is_stalled = member.timed_out || state.member(key).is_some_and(|etcd| !etcd.is_learner);
+    (is_stalled && !state.is_healthy(key)).then(|| {
+        let sentence = format!(
+            "{} connects to its peers, but does not follow them. A link that connects and then \
+             stalls often has too large an MTU",
+            desired.label(key)
+        );
+        warning(sentence, Some(inspect(desired, key, format!("tracepath -n {}", quote(peer)))))
+    })
+}
+
+/// They are warnings here, because the cluster serves without its CA.
+fn ca_findings(ca: &Authority) -> impl Iterator<Item = Finding> {
+    let is_observed = ca.health != Health::Unknown;
+    let action = if is_observed { Action::PlanAndApply } else { Action::CheckSsh(ca.host.clone()) };
+    ca.problems.iter().map(move |problem| {
+        warning(format!("CA {}: {}", ca.name, problem.sentence), Some(action.clone()))
+    })
+}
+
+fn unreachable_ca(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    is_explained: bool,
+) -> Option<Finding> {
+    let is_open = desired.issuer.addresses().any(|address| host.accepted.contains(&address));
     (!host.ca_error.is_empty()).then(|| {
         let sentence =
             format!("{} cannot renew its certificates: {}", desired.label(key), host.ca_error);
-        warning(sentence, Some(Action::OpenCaPort(desired.issuer.port)))
+        let may_be_blocked = !is_explained && !is_open;
+        warning(sentence, may_be_blocked.then_some(Action::OpenCaPort(desired.issuer.port)))
     })
 }
 
@@ -193,16 +241,19 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::Trust,
-        etcd_cluster::fixture::{desired, etcd_mut, host_mut, lose, observed, stop, unit_mut},
+        etcd_cluster::fixture::{
+            desired, etcd_mut, host_mut, lose, lose_data, observed, planned, stop, unit_mut,
+        },
         etcd_status::fixture::schedule,
         name::Name,
+        observation::facts::Firewall,
     };
 
     fn diagnosed(change: impl Fn(&mut Observed)) -> String {
         let desired = desired(3);
         let mut observed = observed(&desired);
         change(&mut observed);
-        let findings = diagnose(&desired, &observed, &[schedule()]);
+        let findings = diagnose(&desired, &observed, &[schedule()], None);
         let lines = findings.iter().map(|Finding { problem, action }| {
             format!("{}: {}\n  {action:?}", problem.health, problem.sentence)
         });
@@ -245,6 +296,62 @@ mod tests {
     }
 
     #[test]
+    fn a_blocked_client_port_is_a_finding_of_its_own() {
+        let findings = diagnosed(|observed| {
+            host_mut(observed, "3").firewall = Some(Firewall::Ufw);
+            let port = "10.0.1.13:2379".to_owned();
+            host_mut(observed, "1").cut_off.insert(port, "no answer".to_owned());
+        });
+        assert!(findings.starts_with("warning: 10.0.1.13:2379 cannot be reached"), "{findings}");
+        assert!(findings.contains("run `ufw allow 2379/tcp` as root"), "{findings}");
+    }
+
+    #[test]
+    fn a_link_that_connects_and_stalls_points_to_the_mtu() {
+        let findings = diagnosed(|observed| {
+            etcd_mut(observed, "3").linearizable = false;
+            host_mut(observed, "3").accepted.push("10.0.1.11:2380".to_owned());
+        });
+        assert!(findings.contains("MTU") && findings.contains("tracepath -n 10.0.1.11"));
+    }
+
+    #[test]
+    fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
+        let desired = desired(3);
+        let mut observed = observed(&desired);
+        host_mut(&mut observed, "1").ca_error = "connection refused".to_owned();
+        let ca = Authority {
+            name: "main".to_owned(),
+            id: String::new(),
+            health: Health::Critical,
+            host: "10.0.1.10".to_owned(),
+            consumers: Vec::new(),
+            expires_at: None,
+            problems: vec![Symptom::new(Health::Critical, Cause::Resource, "step-ca is stopped")],
+        };
+        let findings = diagnose(&desired, &observed, &[schedule()], Some(&ca));
+        assert_eq!(findings[0].problem.sentence, "CA main: step-ca is stopped");
+        let actions: Vec<_> = findings.into_iter().map(|finding| finding.action).collect();
+        assert_eq!(actions, [Some(Action::PlanAndApply), None]);
+    }
+
+    #[test]
+    fn the_loss_of_all_data_leads_to_a_restore() {
+        let desired = desired(3);
+        let mut observed = observed(&desired);
+        for node in ["1", "2", "3"] {
+            lose_data(&desired, &mut observed, node);
+        }
+        let findings = diagnose(&desired, &observed, &[schedule()], None);
+        assert_eq!(findings[0].action, Some(Action::RestoreBackup));
+        let plan = planned(&desired, &observed);
+        assert_eq!(plan.matches("restore the latest backup in place").count(), 1, "{plan}");
+        assert!(!plan.contains("Quorum is lost"), "{plan}");
+        lose(&mut observed, "3");
+        assert!(!planned(&desired, &observed).contains("restore the latest"), "it may have data");
+    }
+
+    #[test]
     fn quorum_loss_comes_first() {
         let findings = diagnosed(|observed| {
             stop(observed, "1");
@@ -272,7 +379,7 @@ mod tests {
             problems: vec![Symptom::new(Health::Warning, cause, "any text")],
             ..schedule()
         };
-        let findings = diagnose(&desired, &observed(&desired), &[failing]);
+        let findings = diagnose(&desired, &observed(&desired), &[failing], None);
         let expected = Action::Inspect {
             host: "10.0.1.11".to_owned(),
             command: format!("tail {}", log_file(&name)),
@@ -290,7 +397,7 @@ mod tests {
             .entry("/etc/etcd/ssl/etcd-k8s-1-kept-peer.crt".to_owned())
             .or_default();
         (kept.present, kept.not_after_ms) = (true, host.now_ms + 2 * 86_400_000);
-        let findings = format!("{:?}", diagnose(&desired, &observed, &[schedule()]));
+        let findings = format!("{:?}", diagnose(&desired, &observed, &[schedule()], None));
         assert!(
             findings.contains("certificates of the previous tool expire in 2 days"),
             "{findings}"

@@ -57,6 +57,8 @@ impl fmt::Display for Health {
 pub enum Cause {
     /// No member has quorum.
     QuorumLost,
+    /// No member has data.
+    DataLost,
     /// The nodes' data belongs to different clusters.
     SplitBrain,
     /// Too few hosts are reachable to determine the health.

@@ -94,6 +94,10 @@ fn unavailability(state: &ClusterState<'_>) -> Option<Symptom> {
             let sentence = format!("{hosts} of {} could not be reached", count(total, "host"));
             Symptom::new(Health::Unknown, Cause::HostsUnreachable, sentence)
         }
+        Unavailable::QuorumLost if state.has_lost_all_data() => {
+            let sentence = "quorum is lost, and no member has data: restore a backup in place";
+            Symptom::new(Health::Critical, Cause::DataLost, sentence)
+        }
         Unavailable::QuorumLost => {
             let sentence = format!(
                 "quorum is lost and the cluster rejects writes: 0 of {} healthy",

@@ -40,9 +40,10 @@ impl Firewall {
         }
     }
 
-    fn advice(&self, hosts: &str, port: u16) -> String {
+    fn advice(&self, hosts: &str, ports: &[u16]) -> String {
         let name = self.name();
-        let Some(command) = self.open_command(port) else {
+        let commands: Option<Vec<_>> = ports.iter().map(|port| self.open_command(*port)).collect();
+        let Some(command) = commands.map(|commands| commands.join(" && ")) else {
             return format!("On {hosts}, {name} is active: allow the port there.");
         };
         let save = match self {
@@ -60,11 +61,11 @@ fn is_plain(word: &str) -> bool {
     !word.is_empty() && word.chars().all(is_allowed)
 }
 
-/// Sentences that say how to open `port` on each of the hosts. Hosts with the same firewall share
+/// Sentences that say how to open `ports` on each of the hosts. Hosts with the same firewall share
 /// one.
 pub(crate) fn advice<'a>(
     hosts: impl IntoIterator<Item = (&'a str, Option<&'a Firewall>)>,
-    port: u16,
+    ports: &[u16],
 ) -> String {
     let mut groups: Vec<(Option<&Firewall>, Vec<&str>)> = Vec::new();
     for (host, firewall) in hosts {
@@ -76,7 +77,7 @@ pub(crate) fn advice<'a>(
     let sentence = |(firewall, hosts): &(Option<&Firewall>, Vec<&str>)| {
         let hosts = hosts.join(", ");
         match firewall {
-            Some(firewall) => firewall.advice(&hosts, port),
+            Some(firewall) => firewall.advice(&hosts, ports),
             None => format!(
                 "No host firewall was detected on {hosts}, so check the security group or network \
                  firewall."
@@ -120,13 +121,13 @@ mod tests {
             On d, nftables is active: run `nft insert rule inet filter input tcp dport 2380 accept && nft insert rule ip site in tcp dport 2380 accept` as root, and add the rule to the saved rule set.
             On e, ip6tables is active: run `ip6tables -I INPUT -p tcp --dport 2380 -j ACCEPT` as root, and add the rule to the saved rule set.
             No host firewall was detected on f, so check the security group or network firewall."#]]
-        .assert_eq(&advice(hosts, 2380).replace(". ", ".\n"));
+        .assert_eq(&advice(hosts, &[2380]).replace(". ", ".\n"));
     }
 
     #[test]
     fn prints_no_command_with_a_name_that_a_shell_would_interpret() {
         assert_eq!(
-            advice([("a", Some(&firewalld("my zone;")))], 2380),
+            advice([("a", Some(&firewalld("my zone;")))], &[2380]),
             "On a, firewalld is active: allow the port there. A security group or network \
              firewall may also block the port."
         );

@@ -33,6 +33,15 @@ pub fn root_path(ca: &Name) -> String {
 }
 
 impl Issuer {
+    /// The host and port of each URL.
+    pub fn addresses(&self) -> impl Iterator<Item = String> {
+        self.urls.iter().filter_map(|url| {
+            let authority = url.strip_prefix("https://")?.split('/').next()?;
+            let has_port = !authority.ends_with(']') && authority.contains(':');
+            Some(if has_port { authority.to_owned() } else { format!("{authority}:443") })
+        })
+    }
+
     /// Whether the CA is external, that is, not managed by this provider.
     pub fn is_external(&self) -> bool {
         self.directory.is_empty()

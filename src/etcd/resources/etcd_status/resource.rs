@@ -115,6 +115,8 @@ impl Resource {
 fn diagnosis_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
     let mut request = EtcdCluster::request(desired, key, Stage::Read);
     request.dials = etcd_cluster::peer_ports(desired, key);
+    request.dials.extend(etcd_cluster::client_ports(desired, key));
+    request.dials.extend(desired.issuer.addresses());
     request.firewall_address = desired.nodes[key].address.to_string();
     request.issuers = vec![desired.issuer.file_path()];
     request.reasons = vec![etcd_cluster::names::unit(&desired.name, key)];

@@ -105,7 +105,14 @@ impl Survey {
             if let Desired::Cluster(desired) = &resource.desired
                 && desired.name.as_str() == name
             {
-                let findings = diagnose(desired, observed, &self.dependents(&desired.id));
+                let ca = self.resources.iter().find_map(|(ca, observed)| match &ca.desired {
+                    Desired::Authority(ca) if ca.issuer().urls == desired.issuer.urls => {
+                        Some(Authority::new(ca, observed))
+                    }
+                    _ => None,
+                });
+                let dependents = self.dependents(&desired.id);
+                let findings = diagnose(desired, observed, &dependents, ca.as_ref());
                 all.get_or_insert_with(Vec::new).extend(findings);
             }
         }

@@ -90,7 +90,9 @@ impl<'a> Draft<'a> {
     }
 
     pub(crate) fn block(&mut self, blocker: Blocker) {
-        self.plan.blocked.push(blocker);
+        if blocker != Blocker::AllDataLost || !self.plan.blocked.contains(&blocker) {
+            self.plan.blocked.push(blocker);
+        }
     }
 
     /// Records the blockers of a gate, which stops the plan if there are any.

@@ -2,9 +2,11 @@
 
 use formats::{quorum::Quorum, role::Role};
 use model::{Path, Problems};
+use planning::text::sentence;
 
 use crate::{
     etcd_cluster::{
+        blocker::Blocker,
         names,
         preflight::{access::password_only, hosts::loopback},
         spec::config::Config,
@@ -159,6 +161,11 @@ fn hung(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
 /// lose.
 fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     if !state.is_bootstrapped() || unavailable(state) != Some(Unavailable::QuorumLost) {
+        return;
+    }
+    if state.has_lost_all_data() {
+        let detail = sentence(&Blocker::AllDataLost.to_string());
+        problems.warning(Path::NONE, format!("{what} has lost quorum and its data"), detail);
         return;
     }
     // Members that run but cannot be queried, for example for lack of a client certificate, prove

@@ -182,6 +182,15 @@ impl<'a> ClusterState<'a> {
         self.members.get(key).is_some_and(|member| member.has_data)
     }
 
+    /// Whether the cluster has run, every host answers, and none has its data.
+    pub(crate) fn has_lost_all_data(&self) -> bool {
+        let is_empty = |key| self.host(key).is_some() && !self.has_data(key);
+        self.is_bootstrapped()
+            && self.nodes().all(is_empty)
+            && self.is_unavailable()
+            && self.serving_old_members().next().is_none()
+    }
+
     /// The etcd version that the member of a node runs, or that its unit starts.
     pub(crate) fn version(&self, key: &NodeKey) -> Option<Version> {
         self.members.get(key)?.version.clone()

@@ -151,6 +151,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                 let node = Location::of(state.desired, key);
                 plan.block(if host.owner.is_none() {
                     Blocker::EmptyHostWithoutQuorum { node }
+                } else if state.has_lost_all_data() {
+                    Blocker::AllDataLost
                 } else {
                     Blocker::DataLostWithoutQuorum { node }
                 });

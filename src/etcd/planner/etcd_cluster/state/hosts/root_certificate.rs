@@ -85,7 +85,7 @@ pub(crate) fn without_ca<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a NodeKey, &
 pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let firewalls = &state.host(key)?.ca_firewalls;
     let hosts = firewalls.iter().map(|(host, found)| (host.as_str(), Some(found)));
-    (!firewalls.is_empty()).then(|| firewall::advice(hosts, state.desired.issuer.port))
+    (!firewalls.is_empty()).then(|| firewall::advice(hosts, &[state.desired.issuer.port]))
 }
 
 /// The summary and detail to report if the CA has, or would be recreated with, a root that the

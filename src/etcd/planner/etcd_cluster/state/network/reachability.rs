@@ -1,4 +1,4 @@
-//! Peer connections that a firewall drops or rejects.
+//! Connections to members that a firewall drops or rejects.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +16,18 @@ use crate::{
 /// The peer addresses that the host of `key` probes. The node's own
 /// address comes last, to check whether its member is listening.
 pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    ports(desired, key, desired.peer_port)
+}
+
+/// The same for the client port.
+pub fn client_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    ports(desired, key, desired.client_port)
+}
+
+fn ports(desired: &Desired, key: &NodeKey, port: u16) -> Vec<String> {
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
-    others
-        .map(|(_, node)| peer_port(desired, node))
-        .chain([own_port(desired, &desired.nodes[key])])
-        .collect()
+    let others = others.map(|(_, node)| host_port(&node.advertise, port));
+    others.chain([own_port(&desired.nodes[key], port)]).collect()
 }
 
 /// The previous peer addresses that no node has any longer.
@@ -31,20 +38,19 @@ pub fn former_peer_ports(desired: &Desired) -> Vec<String> {
     vacated.map(|listener| listener.to_string()).collect()
 }
 
-fn own_port(desired: &Desired, node: &Node) -> String {
-    host_port(&node.address.to_string(), desired.peer_port)
+fn own_port(node: &Node, port: u16) -> String {
+    host_port(&node.address.to_string(), port)
 }
 
 /// Why a port that is open on its own host is refused from another one.
 const REJECTED: &str = "the port is open, but a firewall rejects the connection";
 
-/// Whether a firewall rejects the connections of one node to the peer port of another.
-fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey) -> bool {
-    let desired = state.desired;
-    let node = &desired.nodes[to];
-    let listens =
-        state.host(to).is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
-    listens && state.host(from).is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
+/// Whether a firewall rejects the connections of one node to a port of another.
+fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: u16) -> bool {
+    let node = &state.desired.nodes[to];
+    let listens = state.host(to).is_some_and(|host| host.accepted.contains(&own_port(node, port)));
+    let advertised = host_port(&node.advertise, port);
+    listens && state.host(from).is_some_and(|host| host.refused.contains(&advertised))
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has
@@ -54,20 +60,21 @@ pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<Blocker> {
     let moved = keys().filter(|key| {
         state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
     });
-    let rejected: Vec<&NodeKey> =
-        moved.filter(|to| keys().any(|from| is_rejected(state, from, to))).collect();
+    let rejected: Vec<&NodeKey> = moved
+        .filter(|to| keys().any(|from| is_rejected(state, from, to, state.desired.peer_port)))
+        .collect();
     let ports = cut_off(state, &rejected);
     (!ports.is_empty()).then(|| Blocker::PeerPortRejected { ports, hint: firewall_hint(state) })
-}
-
-fn peer_port(desired: &Desired, node: &Node) -> String {
-    host_port(&node.advertise, desired.peer_port)
 }
 
 /// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped,
 /// because they may be down.
 pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
-    let blocked_connections = blocked_connections(state);
+    describe(state, nodes, state.desired.peer_port)
+}
+
+fn describe(state: &ClusterState<'_>, nodes: &[&NodeKey], port: u16) -> Vec<String> {
+    let blocked_connections = blocked_connections(state, port);
     let of_nodes = blocked_connections.into_iter().filter_map(|(key, (port, callers))| {
         let callers = callers.into_iter();
         let callers: Vec<_> =
@@ -80,17 +87,17 @@ pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
     of_nodes.collect()
 }
 
-/// For each node, its peer address and the nodes that cannot reach it, with the reason.
+/// For each node, its address and the nodes that cannot reach it, with the reason.
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
-fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a> {
+fn blocked_connections<'a>(state: &'a ClusterState<'_>, number: u16) -> BlockedConnections<'a> {
     let observed_nodes = || state.desired.nodes.iter().filter(|(key, _)| state.host(key).is_some());
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
-        let port = peer_port(state.desired, node);
+        let port = host_port(&node.advertise, number);
         let callers = observed_nodes().filter(|(caller, _)| *caller != key);
         let callers = callers.filter_map(|(caller, _)| {
-            if is_rejected(state, caller, key) {
+            if is_rejected(state, caller, key, number) {
                 return Some((caller, REJECTED));
             }
             let why = state.host(caller)?.cut_off.get(&port)?;
@@ -105,19 +112,37 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a
 }
 
 /// The hint for blocked peer connections, with the command for the firewall of each host that
-/// cannot be reached.
+/// cannot be reached. A firewall that blocks one port of a member usually blocks the other too.
 pub fn firewall_hint(state: &ClusterState<'_>) -> String {
-    let desired = state.desired;
-    let blocked = blocked_connections(state).into_keys();
-    let hosts = blocked.map(|key| {
-        let detected = state.host(key).and_then(|host| host.firewall.as_ref());
-        (&*desired.nodes[key].host, detected)
-    });
+    let (peer, client) = (state.desired.peer_port, state.desired.client_port);
     format!(
-        "open TCP port {} between all hosts of the cluster. {}",
-        desired.peer_port,
-        firewall::advice(hosts, desired.peer_port)
+        "open TCP ports {peer} and {client} between all hosts of the cluster, and {client} to its \
+         clients. {}",
+        advice(state, &[peer, client])
     )
+}
+
+/// The commands that open `ports` on the hosts where the first of them is blocked.
+fn advice(state: &ClusterState<'_>, ports: &[u16]) -> String {
+    let hosts = blocked_connections(state, ports[0]).into_keys().map(|key| {
+        let detected = state.host(key).and_then(|host| host.firewall.as_ref());
+        (&*state.desired.nodes[key].host, detected)
+    });
+    firewall::advice(hosts, ports)
+}
+
+/// One sentence for each port that a firewall blocks between the hosts, with its hint.
+pub(crate) fn blocked_ports(state: &ClusterState<'_>) -> Vec<String> {
+    let (all, client) = (state.nodes().collect::<Vec<_>>(), state.desired.client_port);
+    let client_hint = format!(
+        "open TCP port {client} to the clients and the other hosts. {}",
+        advice(state, &[client])
+    );
+    [(cut_off(state, &all), firewall_hint(state)), (describe(state, &all, client), client_hint)]
+        .into_iter()
+        .filter(|(blocked, _)| !blocked.is_empty())
+        .map(|(blocked, hint)| format!("{}: {hint}", blocked.join("; ")))
+        .collect()
 }
 
 /// Warns before a cluster is created. This is not an error, because the same apply may open the
