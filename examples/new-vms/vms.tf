@@ -48,6 +48,9 @@ resource "proxmox_virtual_environment_vm" "etcd" {
   name      = "etcd-${each.key}"
   node_name = var.proxmox_node
 
+  # Otherwise, a change of the memory or the processors reboots all members at once. Drain and restart one VM at a time instead: see the guide "Maintenance".
+  reboot_after_update = false
+
   cpu {
     cores = 2
   }

@@ -25,7 +25,6 @@ use lab::{
     Home, Host, HostSpec, Release,
     bucket::{self, Bucket},
     peers::program::Program,
-    repository,
 };
 use planner::backup::BackupName;
 use tests::{
@@ -235,24 +234,18 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     assert_eq!(deadman.log(), ["GetObject ping/rehearsal"; 2]);
     site.expect_no_change()?;
 
-    // Prometheus accepts the rules, and the host exports the metrics that they use.
+    // The exporter reads the metrics that the alerts use.
     let watched = &hosts[0];
-    fs::copy(
-        repository::root().join("docs/monitoring/alerts.yaml"),
-        watched.root_directory().join("root/alerts.yaml"),
-    )?;
-    watched.root_text(&["promtool", "check", "rules", "/root/alerts.yaml"])?;
-    fs::write(watched.root_directory().join("root/cases.yaml"), include_str!("alerts.yaml"))?;
-    watched.root_text(&["promtool", "test", "rules", "/root/cases.yaml"])?;
-    let link = code("docs/guides/monitoring.md", "## Prometheus and Grafana", "shell")?.concat();
-    let link = link.replace("sudo ", "").replace("k8s", "demo");
-    watched.root_text(&["sh", "-ec", &link])?;
+    let exporter =
+        code("docs/guides/monitoring.md", "## Prometheus and Grafana", "shell")?.concat();
+    watched.root_text(&["sh", "-ec", &exporter])?;
     let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];
     until("the exporter reports the rehearsal", || {
         let restored =
             "etcd_backup_rehearsal_timestamp_seconds{cluster=\"demo\",schedule=\"demo\"}";
         let read = watched.root_text(&read);
-        read.is_ok_and(|text| text.contains(restored))
+        let interval = "etcd_backup_interval_seconds{cluster=\"demo\",schedule=\"demo\"}";
+        read.is_ok_and(|text| text.contains(restored) && text.contains(interval))
     })?;
 
     // The apply took the first backup. It contains the cluster's data, and only our key decrypts

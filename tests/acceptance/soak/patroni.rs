@@ -1,10 +1,12 @@
 //! The guide for Patroni: Debian's Patroni keeps its primary while the cluster changes.
 
-use std::{error::Error, fs};
+use std::{error::Error, fs, thread, time::Duration};
 
 use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
-use tests::{Outcome, Site, cluster::until, page::code};
+use tests::{Outcome, Site, cluster::until, page::code, writer::record};
+
+use crate::operations::{maintenance::HELPER, nodes::on};
 
 const GUIDE: &str = "docs/guides/clients.md";
 pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
@@ -58,8 +60,14 @@ fn expect_progress(site: &Site, primary: &Host, replica: &Host, change: &str) ->
 
 /// Starts Patroni on the first two hosts, as the guide says.
 pub(super) fn start(site: &Site) -> Outcome {
-    let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
+    start_on(site, &site.hosts()[..2], "")
+}
+
+/// `login` has more lines for the section `etcd3`.
+fn start_on(site: &Site, hosts: &[Host], login: &str) -> Outcome {
+    let (primary, replica) = (&hosts[0], &hosts[1]);
     let configuration = code(GUIDE, "### Configure Patroni", "yaml")?.concat();
+    let configuration = configuration.replace("etcd3:\n", &format!("etcd3:\n{login}"));
     let start = code(GUIDE, "### Configure Patroni", "shell")?.concat();
     for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
         let text = localize(&configuration, site, std::slice::from_ref(host));
@@ -116,5 +124,110 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let statuses = site.member(1).etcdctl(&["endpoint", "status"])?;
     assert!(statuses.contains("3.6.16"), "{statuses}");
     site.expect_no_change()?;
+    site.down()
+}
+
+/// A second cluster on the same hosts, whose clients will have only passwords.
+const EVENTS: &str = r#"
+resource "etcd_cluster" "events" {
+  name        = "events"
+  issuer      = etcd_step_ca.main.issuer
+  nodes       = local.nodes
+  client_port = 2479
+  peer_port   = 2480
+  admin_user  = "root"
+}
+
+resource "etcd_rbac" "events" {
+  cluster = etcd_cluster.events.cluster
+  user "admin" {
+    roles            = ["root"]
+    password         = var.patroni_password
+    password_version = "1"
+  }
+}
+"#;
+
+/// Three hosts with the quickstart's cluster, and Patroni with RBAC on two more.
+fn with_rbac(name: &str) -> Result<Site, Box<dyn Error>> {
+    let plain = HostSpec::new(Release::Bookworm);
+    let database = plain.clone().with_packages(&PACKAGES);
+    let hosts = [vec![plain; 3], vec![database; 2]].concat();
+    let mut site = Site::prepared(name, hosts)?.with_helper()?;
+    site.environment.push(("TF_VAR_patroni_password", "change-me".into()));
+    on(&site, &[1, 2, 3])?;
+    site.write("main.tf", &site.with("http_gateway = true\nadmin_user = \"root\"")?)?;
+    let resources = code(GUIDE, "### Use RBAC", "terraform")?.concat();
+    site.write("patroni.tf", &localize(&resources, &site, &site.hosts()[3..]))?;
+    let first = site.apply()?;
+    first.expect_ok();
+    assert!(!first.text.contains("Warning:"), "{}", first.text);
+    let login = code(GUIDE, "### Use RBAC", "yaml")?.concat();
+    start_on(&site, &site.hosts()[3..], login.trim_start_matches("etcd3:\n"))?;
+    Ok(site)
+}
+
+#[test]
+fn patroni_keeps_its_leader_while_all_hosts_drain_and_reboot_at_once() -> Outcome {
+    let site = with_rbac("patch-day")?;
+    site.write("events.tf", EVENTS)?;
+    site.apply()?.expect_ok();
+    let passwords = "client_admission = \"password\"\n  admin_user";
+    site.write("events.tf", &EVENTS.replace("admin_user", passwords))?;
+    site.apply()?.expect_ok();
+    let (primary, replica) = (&site.hosts()[3], &site.hosts()[4]);
+    let elected = leadership(&site, primary)?;
+    let patch = |host: &Host| -> Result<(), lab::containers::host::Error> {
+        host.root_text(&[HELPER, "drain", "--wait", "10m"])?;
+        for other in site.hosts()[..3].iter().filter(|other| other.address() != host.address()) {
+            for unit in ["etcd-demo-?.service", "etcd-events-?.service"] {
+                other.root_text(&["systemctl", "is-active", unit])?;
+            }
+        }
+        host.reboot()?;
+        host.root_text(&[HELPER, "resume"]).map(drop)
+    };
+    let members = [1, 2, 3].map(|number| site.member(number));
+    let (patched, history) = record(&members, Duration::from_millis(100), || {
+        thread::scope(|scope| {
+            let runs = [0, 1, 2].map(|index| {
+                let (patch, host) = (&patch, members[index].host);
+                scope.spawn(move || patch(host))
+            });
+            runs.into_iter().try_for_each(|run| run.join().expect("no panic"))
+        })
+    })?;
+    patched?;
+    assert!(history.lost(&members[0])?.is_empty() && history.stale.is_empty());
+    assert!(!history.written.is_empty());
+    expect_progress(&site, primary, replica, "patches")?;
+    assert_eq!(leadership(&site, primary)?, elected, "{}", journal(primary));
+    site.expect_no_change()?;
+    site.down()
+}
+
+#[test]
+fn the_primary_outlasts_a_restore_by_the_guide() -> Outcome {
+    let site = with_rbac("patroni-restore")?;
+    let (primary, replica) = (&site.hosts()[3], &site.hosts()[4]);
+    let (_, started) = leadership(&site, primary)?;
+    site.member(1).etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+    let snapshot = site.hosts()[0].root_directory().join("root/snapshot.db");
+    let block = format!("restore {{\nfrom = \"{}\"\ntrigger = \"1\"\n}}", snapshot.display());
+    site.write("main.tf", &site.with(&block)?)?;
+    let plan = site.plan()?;
+    plan.expect_output("All writes after that snapshot was taken will be lost.");
+    plan.expect_output("Clients with the password of patroni must log in again");
+
+    let steps = code(GUIDE, "### Restore the cluster", "shell")?;
+    primary.root_text(&["sh", "-ec", &steps[0]])?;
+    site.apply()?.expect_ok();
+    for host in [primary, replica] {
+        host.root_text(&["sh", "-ec", &steps[1]])?;
+    }
+    primary.root_text(&["sh", "-ec", &steps[2]])?;
+    expect_progress(&site, primary, replica, "restored")?;
+    assert_eq!(leadership(&site, primary)?.1, started, "{}", journal(primary));
+    assert!(!journal(primary).contains("demot"), "{}", journal(primary));
     site.down()
 }

@@ -94,6 +94,20 @@ mod soak {
     use super::*;
 
     #[test]
+    fn v2_keys_are_reported_after_the_v2_api_is_disabled() -> Outcome {
+        let single = Single::adopted("v2-keys", UNSUPPORTED)?;
+        let warning = "stores keys of the v2 API";
+        let is_reported = || single.site.plan().map(|plan| plan.text.contains(warning));
+        assert!(!is_reported()?);
+        single.run(
+            "curl -fsS -X PUT -d value=1 http://127.0.0.1:4001/v2/keys/network; sed -i \
+             /ETCD_ENABLE_V2/d /etc/etcd.env; systemctl restart etcd",
+        )?;
+        assert!(is_reported()?, "in the write-ahead log");
+        single.site.down()
+    }
+
+    #[test]
     fn converging_protects_dependents_and_clients_and_detects_the_previous_unit() -> Outcome {
         let single = Single::adopted("converge", UNSUPPORTED)?;
         single.run(DEPENDENT)?;
@@ -113,6 +127,9 @@ mod soak {
         ))?;
         single.site.apply()?.expect_ok();
         assert_eq!(single.run(application)?, before);
+        let helper = crate::operations::maintenance::HELPER;
+        let report = single.run(&format!("{helper} drain; {helper} resume"))?;
+        assert!(report.contains("stopped member") && report.contains("is healthy"), "{report}");
         single.run(GATEWAY)?;
 
         single.expect_previous_unit_is_detected()?;
