@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: 'etcd cluster {{ $labels.cluster }} has lost quorum: at least half of its members are down'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdHasNoLeader
         expr: 'etcd_server_has_leader{job="etcd"} == 0'
         for: 1m
@@ -17,7 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: 'etcd member {{ $labels.instance }} of {{ $labels.cluster }} has no leader'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdMemberIsDown
         expr: 'up{job="etcd"} == 0'
         for: 3m
@@ -25,7 +25,7 @@ groups:
           severity: warning
         annotations:
           summary: 'etcd member {{ $labels.instance }} of {{ $labels.cluster }} is down'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdDatabaseIsNearlyFull
         expr: 'max by (cluster) (etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"}) > 0.80'
         for: 10m
@@ -33,7 +33,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The database of etcd cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota; etcd rejects writes when the quota is exceeded'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdDiskIsSlow
         expr: 'histogram_quantile(0.99, sum by (cluster, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m]))) > 0.016'
         for: 10m
@@ -41,31 +41,39 @@ groups:
           severity: warning
         annotations:
           summary: 'The p99 WAL fsync latency of etcd member {{ $labels.instance }} of {{ $labels.cluster }} is {{ $value | humanizeDuration }}'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdChangesItsLeaderOften
-        expr: 'max by (cluster) (increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m])) >= 4'
+        expr: 'max by (cluster) (increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m])) >= 4 unless on (cluster) (time() - max by (cluster) (process_start_time_seconds{job="etcd"}) < 1200)'
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: 'etcd cluster {{ $labels.cluster }} had {{ $value | humanize }} leader changes in 15 minutes'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdProposalsFail
-        expr: 'sum by (cluster) (increase(etcd_server_proposals_failed_total{job="etcd"}[15m])) > 5'
+        expr: 'sum by (cluster) (increase(etcd_server_proposals_failed_total{job="etcd"}[15m])) > 5 unless on (cluster) (time() - max by (cluster) (process_start_time_seconds{job="etcd"}) < 1200)'
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: 'Raft proposals in etcd cluster {{ $labels.cluster }} are failing'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdRestartsOften
+        expr: 'changes(process_start_time_seconds{job="etcd"}[1h]) > 10 or changes(process_start_time_seconds{job="etcd"}[6h]) > 15'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'etcd member {{ $labels.instance }} of {{ $labels.cluster }} keeps restarting'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdBackupIsOld
-        expr: 'time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > 2 * 86400'
+        expr: 'time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > (2 * max by (cluster, schedule) (etcd_backup_interval_seconds) or 2 * 86400 * group by (cluster, schedule) (etcd_backup_timestamp_seconds)) unless max by (cluster, schedule) (etcd_backup_interval_seconds) == 0'
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: 'The latest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdBackupFails
         expr: 'max by (cluster, schedule) (etcd_backup_failures) >= 2'
         for: 10m
@@ -73,20 +81,92 @@ groups:
           severity: warning
         annotations:
           summary: 'Backups of {{ $labels.cluster }} are failing on at least one host'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdBackupIsSuperseded
+        expr: 'etcd_backup_superseded == 1'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because a recovered cluster supersedes it'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdBackupIsNotRehearsed
-        expr: 'time() - max by (cluster, schedule) (etcd_backup_rehearsal_timestamp_seconds) > 2 * max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds)'
+        expr: 'time() - max by (cluster, schedule) (etcd_backup_rehearsal_timestamp_seconds) > 2 * max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds) unless on (cluster, schedule) etcd_backup_timer_enabled{timer="rehearsal"} == 0'
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: 'The last successful restore test of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdRecoveryPointIsOld
-        expr: 'time() - max by (cluster, schedule) (etcd_backup_recovery_point_timestamp_seconds) > 3 * max by (cluster, schedule) (etcd_backup_recovery_point_interval_seconds)'
+        expr: 'time() - max by (cluster, schedule) (etcd_backup_recovery_point_timestamp_seconds) > 3 * max by (cluster, schedule) (etcd_backup_recovery_point_interval_seconds) unless on (cluster, schedule) etcd_backup_timer_enabled{timer="deltas"} == 0'
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: 'The newest recovery point of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old'
-          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdCertificateExpiresSoon
+        expr: 'etcd_node_certificate_expiry_timestamp_seconds - time() < clamp_max(etcd_node_certificate_lifetime_seconds / 6, 30 * 86400)'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.path }} on {{ $labels.instance }} is about to expire, has expired or is missing'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdCertificateRenewalFails
+        expr: 'time() - (etcd_node_certificate_dry_run_failure_timestamp_seconds > 0) > 3600 or time() - etcd_node_certificate_renewal_due_timestamp_seconds > clamp_max((etcd_node_certificate_expiry_timestamp_seconds - etcd_node_certificate_renewal_due_timestamp_seconds) / 4, 7200)'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.path }} on {{ $labels.instance }} cannot be renewed, or its renewal is overdue'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdCaIsDown
+        expr: 'min by (ca) (max by (ca, instance) (etcd_node_ca_up)) == 0'
+        for: 25m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'CA {{ $labels.ca }} is stopped, or a host cannot reach it'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdCaExpiresSoon
+        expr: 'min by (owner) (etcd_node_certificate_issuer_expiry_timestamp_seconds) - time() < 90 * 86400'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The CA of {{ $labels.owner }} expires in {{ $value | humanizeDuration }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdIsNotScraped
+        expr: 'absent(up{job="etcd"})'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Prometheus has no targets in the job etcd'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdHostMetricsAreMissing
+        expr: 'count by (cluster) (up{job="etcd"}) > (count by (cluster) (time() - etcd_node_report_timestamp_seconds < 3600) or 0 * count by (cluster) (up{job="etcd"}))'
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A host of {{ $labels.cluster }} does not report its certificates: check its node_exporter and its renewal timers'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdBackupMetricsAreMissing
+        expr: 'max by (cluster, schedule) (etcd_backup_interval_seconds) > 0 unless on (cluster, schedule) etcd_backup_timestamp_seconds'
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'No host reports the backups of {{ $labels.cluster }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdTimersAreOutdated
+        expr: 'etcd_backup_failures unless etcd_backup_superseded unless on (instance) etcd_node_info'
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The timers on {{ $labels.instance }} run an etcd-node with known faults: apply with the current provider'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'

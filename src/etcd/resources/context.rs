@@ -43,6 +43,15 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Records that this run generates the root of the CA with this name.
+    pub(crate) fn note_generated_root(&self, ca: &str) {
+        self.names.take(When::Planned, &format!("generated root {ca}"), [""]);
+    }
+
+    pub(crate) fn generates_root(&self, ca: &str) -> bool {
+        self.names.has(When::Planned, &format!("generated root {ca}"))
+    }
+
     /// Whether a plan leaves this host unobserved instead of failing, as for a pull request: it has
     /// refreshed nothing, and has no credential for the host. With an empty state, Core does not
     /// refresh either, so a key that is named must then exist.

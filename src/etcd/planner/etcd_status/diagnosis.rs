@@ -285,7 +285,7 @@ mod tests {
               None
             warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
               Some(Inspect { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
-            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.
+            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP ports 2380 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.
               None
             warning: node 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
               Some(Inspect { host: "10.0.1.11", command: "iostat -x 5 2" })

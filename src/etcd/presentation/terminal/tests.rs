@@ -104,7 +104,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
         warning   a disk is slow
                     ssh 10.0.1.11 sudo iostat -x 5 2
         warning   renewal fails
-                    allow this host to reach TCP port 9000 of the CA
+                    check that step-ca runs, and allow this host to reach its TCP port 9000
         warning   no backups
     "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", Style::Plain));
     assert!(diagnosis("k8s", &[], "tofu", Style::Plain).starts_with("No problems found"));

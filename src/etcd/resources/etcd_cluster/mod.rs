@@ -183,8 +183,8 @@ impl Kind for EtcdCluster {
     ) {
         questions::query(target, stage, view, diagnostics).await;
         let issuer = &view.desired.issuer;
-        view.answers.is_root_new = !issuer.is_external()
-            && crate::etcd_step_ca::generates_root(target.hosts.context(), issuer.name.as_str());
+        view.answers.is_root_new =
+            !issuer.is_external() && target.hosts.context().generates_root(issuer.name.as_str());
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);

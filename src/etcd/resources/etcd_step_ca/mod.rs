@@ -26,21 +26,12 @@ use tf_plugin::provider::Change;
 use crate::{
     clock,
     config::issuer_handle,
-    context::{Context, When},
+    context::Context,
     on_hosts::{Hosted, Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
     pki::authorities,
 };
 
 pub(crate) struct EtcdStepCa;
-
-fn new_root(name: &str) -> String {
-    format!("generated root {name}")
-}
-
-/// Whether this run generates the root of the CA with this name.
-pub(crate) fn generates_root(context: &Context, name: &str) -> bool {
-    context.names.has(When::Planned, &new_root(name))
-}
 
 impl Hosted for Config {}
 
@@ -71,7 +62,7 @@ impl Kind for EtcdStepCa {
 
     fn reserve(context: &Context, planned: &Config) -> Problems {
         if let Some(name) = planned.common.name.known().filter(|_| planned.generates_root()) {
-            context.names.take(When::Planned, &new_root(name), [""]);
+            context.note_generated_root(name);
         }
         Problems::new()
     }

@@ -197,7 +197,7 @@ mod tests {
         assert!(problems.0.is_empty() && !reported.is_error());
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
-            Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail());
+            Hint: Open TCP ports 2380 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp && ufw allow 2379/tcp` as root."#]].assert_eq(&reported.detail());
         let about = |node: &str| cut_off(&ClusterState::new(&desired, &facts), &[&key(node)]);
         assert_eq!(about("1"), ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]);
         assert_eq!(about("3").len(), 2);
@@ -233,7 +233,7 @@ mod tests {
         assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
-            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP ports 2480 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
         "#]].assert_eq(&planned(&desired, &facts));
     }
 }

@@ -84,7 +84,7 @@ fn a_member_is_not_replaced_without_the_others() {
         1,
         |desired, observed| lose_data(desired, observed, "1"),
         &expect![[r#"
-            blocked: node 1 (10.0.1.11) has no data, and no member with quorum can confirm that it may rejoin; if most of the other members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"
+            blocked: no member has data, because the data directories on all hosts are empty. If a disk is only unmounted, mount it. Otherwise, restore the latest backup in place: add a `restore` block with from = "latest" and a new trigger, as in the guide "Backup and restore"
         "#]],
     );
     let running = |desired: &Desired, observed: &mut Observed| {
