@@ -1,6 +1,13 @@
 //! The checksum that is sent with a body, so that the store can verify it.
 
 use aws_lc_rs::digest::{SHA256, digest};
+use aws_runtime::auth::PayloadSigningOverride;
+use aws_sdk_s3::{
+    config::{
+        ConfigBag, Intercept, RuntimeComponents, interceptors::BeforeTransmitInterceptorContextMut,
+    },
+    error::BoxError,
+};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use md5::{Digest, Md5};
 
@@ -20,6 +27,34 @@ impl Checksum {
             Self::Sha256 => (Some(sha256(body)), None),
             Self::Md5 => (None, Some(md5(body))),
         }
+    }
+}
+
+/// Gives the signer the SHA-256 of a body, if it is known, which it would otherwise compute again.
+#[derive(Debug)]
+pub(crate) struct SignedAs(Option<String>);
+
+impl SignedAs {
+    pub(crate) fn of(base64: Option<&str>) -> Self {
+        Self(base64.and_then(|digest| BASE64_STANDARD.decode(digest).ok()).map(hex::encode))
+    }
+}
+
+impl Intercept for SignedAs {
+    fn name(&self) -> &'static str {
+        "SignedAs"
+    }
+
+    fn modify_before_signing(
+        &self,
+        _context: &mut BeforeTransmitInterceptorContextMut<'_>,
+        _components: &RuntimeComponents,
+        settings: &mut ConfigBag,
+    ) -> Result<(), BoxError> {
+        if let Some(digest) = self.0.clone() {
+            settings.interceptor_state().store_put(PayloadSigningOverride::Precomputed(digest));
+        }
+        Ok(())
     }
 }
 

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use super::{
     Bucket,
-    checksum::{Checksum, sha256},
+    checksum::{Checksum, SignedAs, sha256},
 };
 use crate::error::{Error, Kind};
 
@@ -131,7 +131,8 @@ impl Upload {
             let call = call.set_upload_id(id).part_number(number);
             let call = call.set_checksum_sha256(sha256.clone());
             let call = call.set_content_md5(md5).body(ByteStream::from(part));
-            let answer = call.send().await;
+            let call = call.customize().interceptor(SignedAs::of(sha256.as_deref()));
+            let answer = Box::pin(call.send()).await;
             let answer = answer.map_err(|error| bucket.failed("writing", &path, &error))?;
             let done = CompletedPart::builder().part_number(number);
             let done = done.set_checksum_sha256(sha256).set_e_tag(answer.e_tag);
