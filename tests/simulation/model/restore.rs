@@ -132,7 +132,9 @@ impl World {
     ) -> CallResult<bool> {
         let host = &self.hosts[key];
         if request.prepares {
-            return host.staged(&request.snapshot).map(|_| true);
+            let snapshot = host.staged(&request.snapshot)?;
+            self.host(key).prepared = Some(snapshot);
+            return Ok(true);
         }
         if host.units.get(&request.unit).is_some_and(|unit| unit.is_up) {
             return failed(Kind::InvalidRequest, "the unit is not stopped");
@@ -140,7 +142,11 @@ impl World {
         if host.data.is_some() {
             return Ok(false);
         }
-        let snapshot = host.staged(&request.snapshot)?;
+        let snapshot = match &host.prepared {
+            _ if request.prepared_in.is_empty() => host.staged(&request.snapshot)?,
+            Some(prepared) => prepared.clone(),
+            None => return failed(Kind::NotFound, "no data was prepared"),
+        };
         let index = snapshot.index;
         let cluster_id = id(&format!("{} {}", request.token, request.initial_cluster));
         if cluster_id != self.cluster_id {

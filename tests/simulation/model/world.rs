@@ -12,6 +12,7 @@ use semver::Version;
 use tokio::{sync::watch, time::Instant};
 
 use super::{
+    backup::snapshot::Snapshot,
     ca::CaCopy,
     config::{Config, Node},
     etcd::database::{Database, Point},
@@ -170,6 +171,8 @@ pub(crate) struct Host {
     /// The owner of the data directories and their contents.
     pub(crate) data_user: String,
     pub(crate) data: Option<Data>,
+    /// The snapshot from which a restore has built new data, before it stops the member.
+    pub(crate) prepared: Option<Snapshot>,
     pub(crate) units: BTreeMap<String, Unit>,
     /// The unit that runs the member: the provider's, or the previous tool's until the member is
     /// taken over.
@@ -212,6 +215,7 @@ impl Host {
             data_paths: Default::default(),
             data_user: String::new(),
             data: None,
+            prepared: None,
             units: BTreeMap::new(),
             member_unit: names::unit(key),
             jobs: BTreeSet::new(),

@@ -37,7 +37,8 @@ pub fn recover(
     target: i64,
     report: impl Fn(i64),
 ) -> Result<Replayed, ReplayError> {
-    replay_reporting(path, deltas, target, report)?;
+    // The compaction discards that file, so it needs no checksum.
+    drop(replay_reporting(path, deltas, target, report)?);
     let part = path.with_added_extension("part");
     let _ = fs::remove_file(&part);
     let compacted =
@@ -69,7 +70,7 @@ fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
         }
         buckets.push((name.as_slice(), bucket));
     }
-    copy.commit(buckets)
+    copy.commit(buckets)?.seal()
 }
 
 /// For each record, newest first, whether it is the last change of a key that exists. Deletions at

@@ -13,7 +13,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use prost::Message;
 
 use super::{
-    bolt::{Appender, Database},
+    bolt::{Appender, Database, Unsealed},
     line::{FORMAT, Line},
     mvcc::{KEYS, LEASES, compacted_revision, record_key, revision_of},
 };
@@ -85,7 +85,8 @@ pub struct Replayed {
 /// Brings the snapshot at `path` to revision `target` with `deltas`, which are concatenated in
 /// order. After an error, the file has no valid checksum or is unchanged. Blocks.
 pub fn replay(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
-    replay_reporting(path, deltas, target, |_| {})
+    let (size, sha256) = replay_reporting(path, deltas, target, |_| {})?.seal()?;
+    Ok(Replayed { size, sha256 })
 }
 
 /// Like [`replay`], and reports the revision after each delta.
@@ -94,7 +95,7 @@ pub(super) fn replay_reporting(
     mut deltas: impl BufRead,
     target: i64,
     report: impl Fn(i64),
-) -> Result<Replayed, ReplayError> {
+) -> Result<Unsealed, ReplayError> {
     let mut replay = Replay::open(path, target)?;
     let mut timeline = None;
     while let Some(line) = replay.read(&mut deltas)? {
@@ -229,7 +230,7 @@ impl Replay {
         }
     }
 
-    fn finish(mut self) -> Result<Replayed, ReplayError> {
+    fn finish(mut self) -> Result<Unsealed, ReplayError> {
         if self.revision < self.target {
             return Err(ReplayError::Missing(self.revision + 1));
         }
@@ -240,8 +241,7 @@ impl Replay {
             self.leases.remove(id.to_be_bytes().as_slice());
         }
         let leases = Appender::of(&mut self.database, self.leases)?;
-        let (size, sha256) = self.database.commit([(KEYS, self.keys), (LEASES, leases)])?;
-        Ok(Replayed { size, sha256 })
+        Ok(self.database.commit([(KEYS, self.keys), (LEASES, leases)])?)
     }
 }
 

@@ -111,9 +111,8 @@ impl Pages {
         Ok(id)
     }
 
-    /// Switches to a new root and appends the checksum. Returns the size without it, and the
-    /// checksum in hex.
-    pub(super) fn commit(mut self, root: u64) -> io::Result<(u64, String)> {
+    /// Switches to a new root.
+    pub(super) fn commit(mut self, root: u64) -> io::Result<Unsealed> {
         for (at, value) in
             [(ROOT_AT, root), (FREE_LIST_AT, NO_FREE_LIST), (PAGE_COUNT_AT, self.count)]
         {
@@ -126,14 +125,29 @@ impl Pages {
         }
         let size = self.offset(self.count);
         self.file.set_len(size)?;
+        Ok(Unsealed { file: self.file, size })
+    }
+}
+
+/// A complete database, without the checksum that a snapshot ends in.
+#[must_use = "etcdutl rejects a snapshot without its checksum"]
+pub(crate) struct Unsealed {
+    file: File,
+    size: u64,
+}
+
+impl Unsealed {
+    /// Appends the checksum. Returns the size without it, and the checksum in hex. The file is not
+    /// synced, because an interrupted restore stages it again.
+    pub(crate) fn seal(self) -> io::Result<(u64, String)> {
+        let Self { mut file, size } = self;
         let (mut hash, mut chunk) = (Context::new(&SHA256), vec![0; 256 << 10]);
         // All other access is positional, so the file is read from its start.
-        while let count @ 1.. = self.file.read(&mut chunk)? {
+        while let count @ 1.. = file.read(&mut chunk)? {
             hash.update(&chunk[..count]);
         }
         let sha256 = hash.finish();
-        self.file.write_all_at(sha256.as_ref(), size)?;
-        self.file.sync_all()?;
+        file.write_all_at(sha256.as_ref(), size)?;
         Ok((size, hex::encode(sha256)))
     }
 }

@@ -119,11 +119,11 @@ impl Database {
         Ok(Appender { levels })
     }
 
-    /// Replaces the content of buckets. Returns the database's size and its SHA-256 in hex.
+    /// Replaces the content of buckets.
     pub(crate) fn commit<'a>(
         mut self,
         changed: impl IntoIterator<Item = (&'a [u8], Appender)>,
-    ) -> io::Result<(u64, String)> {
+    ) -> io::Result<super::Unsealed> {
         for (bucket, appender) in changed {
             let (position, root) = (self.position(bucket)?, appender.finish(&mut self.pages)?);
             let value = &mut self.buckets[position].value;

@@ -157,7 +157,6 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
     })
     .await?;
     file.flush().await?;
-    file.sync_all().await?;
     drop(progress);
     let (found, expected) = (content.finish()?.sha256, backup.sha256());
     if !expected.is_empty() && found != expected {
@@ -181,6 +180,7 @@ async fn write(backup: &Backup, output: &Path, disables_auth: bool) -> Result<()
         replay.await??;
     }
     database::Database::open(&path)?.prepare_for_manual_use(disables_auth)?;
+    std::fs::File::open(&path)?.sync_all()?;
     Ok(path.persist_noclobber(output)?)
 }
 

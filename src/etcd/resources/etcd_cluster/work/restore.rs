@@ -46,11 +46,13 @@ impl ClusterWork<'_> {
         Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
         let prepared: Vec<&NodeKey> =
             nodes.iter().filter(|key| stops && self.can_prepare(key)).collect();
-        let prepare = |key| {
-            self.restore_data(
-                key,
-                RestoreDataRequest { prepares: true, ..self.data_request(key, &in_progress) },
-            )
+        let prepare = async |key| {
+            let request =
+                RestoreDataRequest { prepares: true, ..self.data_request(key, &in_progress) };
+            let snapshot = Item::Absent(request.snapshot.clone());
+            self.restore_data(key, request).await?;
+            // Deleting a large file takes seconds, which must not be part of the outage.
+            self.ensure(key, vec![snapshot]).await
         };
         tracing::info!("verified {} on every host", backup.name);
         try_join_all(prepared.iter().copied().map(prepare)).await?;
