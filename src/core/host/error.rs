@@ -13,6 +13,10 @@ use crate::{
 /// The activity of a timeout during authentication, which has a hint of its own.
 pub(crate) const LOGGING_IN: &str = "logging in";
 
+/// The activities of an [`Error::Timeout`] before and after the TCP connection is open.
+pub(crate) const CONNECTING: &str = "connecting";
+pub(crate) const EXCHANGING_KEYS: &str = "exchanging keys";
+
 /// Why the helper on a host cannot be reached. Cheap to clone, because every waiting caller
 /// receives it.
 ///
@@ -90,6 +94,7 @@ pub enum Error {
         output: String,
         /// The command cannot run at all, whatever the state of the host.
         is_misconfigured: bool,
+        has_timed_out: bool,
     },
     /// A jump host failed.
     #[error("connecting to {host} through the jump host {bastion} failed")]
@@ -373,6 +378,19 @@ impl Error {
         }
     }
 
+    /// Whether nothing at all came back from the host, as opposed to a refusal or a slow response.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        match self {
+            Self::Timeout { doing, .. } => *doing == CONNECTING,
+            Self::Connect { source, .. } => {
+                matches!(source.kind(), io::ErrorKind::HostUnreachable | io::ErrorKind::TimedOut)
+            }
+            Self::Proxy { has_timed_out, .. } => *has_timed_out,
+            Self::Bastion { source, .. } => source.is_unanswered(),
+            _ => false,
+        }
+    }
+
     /// Whether a machine that is still booting fails like this: it is unreachable, or its users,
     /// their keys and their sudo rules are not in place yet.
     pub fn may_be_booting(&self) -> bool {
@@ -430,6 +448,11 @@ impl Error {
             Self::Timeout { doing, .. } if *doing == LOGGING_IN => {
                 "check whether the SSH agent is waiting for a confirmation, or the host is \
                  overloaded."
+                    .to_owned()
+            }
+            Self::Timeout { doing, .. } if *doing == EXCHANGING_KEYS => {
+                "the host accepts the connection, and then stalls. Check its load, and the MTU of \
+                 the path with `tracepath`."
                     .to_owned()
             }
             Self::Timeout { .. } | Self::Connect { .. } => "check that the host is running, that \

@@ -28,6 +28,7 @@ mod profile;
 #[cfg(test)]
 mod properties;
 mod proxy_command;
+mod reachability;
 mod refusal;
 mod relay;
 mod resolve;
@@ -60,6 +61,7 @@ pub use pool::Pool;
 pub use profile::{Bastion, Identity, KnownHosts, Profile, SshTarget, Timing};
 pub use proto::Failure;
 pub use proxy_command::expand_tokens;
+pub use reachability::Patience;
 pub use refusal::Refusal;
 pub use secret::{Secret, redact};
 pub use text::{indented, lines, shown};

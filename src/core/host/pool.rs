@@ -22,6 +22,7 @@ use crate::{
     Dial, Error, FirstUse, HelperSource, Node, SshTarget,
     launch::{CACHE, Launch, Trust},
     node::Operator,
+    reachability::{Patience, REMEMBERED, Reachability},
     relay::Relay,
     resolve::Resolver,
     session::Session,
@@ -38,7 +39,6 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// cluster would wait for the host that is down. It allows for one retransmission, which is sent
 /// after a second (RFC 6298, section 2).
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
-const REMEMBERED: Duration = Duration::from_mins(1);
 
 /// How often the short timeout applies only to the TCP connection. A slow host would otherwise
 /// never finish its key exchange again.
@@ -51,7 +51,11 @@ pub struct Pool(Arc<dyn Connect>);
 /// The pool's operations. A trait object for the same reason as
 /// [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
-    fn node<'a>(&'a self, target: &'a SshTarget) -> BoxFuture<'a, Result<Node, Error>>;
+    fn node<'a>(
+        &'a self,
+        target: &'a SshTarget,
+        patience: Patience,
+    ) -> BoxFuture<'a, Result<Node, Error>>;
     fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()>;
     fn relay(&self) -> &Relay;
     fn stop(&self);
@@ -67,6 +71,7 @@ struct Connections {
     /// Replaces SSH.
     dial: Option<Arc<dyn Dial>>,
     slots: Mutex<HashMap<SshTarget, Arc<AsyncMutex<State>>>>,
+    reachability: Reachability,
     stop: watch::Sender<bool>,
 }
 
@@ -120,19 +125,25 @@ impl Pool {
             cache: cache.to_owned(),
             dial,
             slots: Mutex::default(),
+            reachability: Reachability::default(),
             stop: watch::Sender::new(false),
         }))
     }
 
     /// The helper on a host, over the existing connection or a new one.
     pub async fn node(&self, target: &SshTarget) -> Result<Node, Error> {
-        self.0.node(target).await
+        self.reach(target, Patience::Full).await
+    }
+
+    /// Like [`Pool::node`], for a caller that need not wait as long for a dead host.
+    pub async fn reach(&self, target: &SshTarget, patience: Patience) -> Result<Node, Error> {
+        self.0.node(target, patience).await
     }
 
     /// Like [`Pool::node`], but a host that timed out recently gets the full connect timeout again.
     pub async fn retry(&self, target: &SshTarget) -> Result<Node, Error> {
         self.0.forget_failure(target).await;
-        self.0.node(target).await
+        self.node(target).await
     }
 
     /// Lets a host fetch a missing helper from another host that this was called for, or offer it
@@ -153,7 +164,11 @@ impl Pool {
 }
 
 impl Connect for Connections {
-    fn node<'a>(&'a self, target: &'a SshTarget) -> BoxFuture<'a, Result<Node, Error>> {
+    fn node<'a>(
+        &'a self,
+        target: &'a SshTarget,
+        patience: Patience,
+    ) -> BoxFuture<'a, Result<Node, Error>> {
         Box::pin(async move {
             let requested_at = Instant::now();
             let slot = self.slot(target);
@@ -176,14 +191,30 @@ impl Connect for Connections {
                 info!("the connection to {} is dead; reconnecting", target.host);
             }
             state.node = None;
+            if let Some(error) = self.reachability.failure(target, patience, requested_at) {
+                return Err(error);
+            }
+            let profile = &target.profile;
+            let is_direct = profile.bastion.is_none() && profile.proxy_command.is_none();
+            let brief = profile.timing.brief.filter(|_| patience.is_brief() && is_direct);
+            let has_failed = state.timed_out_recently()
+                || (brief.is_some() && self.reachability.has_failed(target));
             let is_due =
                 state.last_full_attempt.is_none_or(|when| when.elapsed() >= SLOW_RETRY_INTERVAL);
-            let (limited, is_full) = match (state.timed_out_recently(), is_due) {
-                (false, _) => (target.clone(), true),
-                (true, true) => (target.accepting_within(SHORT_TIMEOUT), true),
-                (true, false) => (target.answering_within(SHORT_TIMEOUT), false),
+            let (limited, is_full) = match (has_failed, is_due, brief) {
+                (false, _, None) => (target.clone(), true),
+                (false, _, Some(limit)) => (target.accepting_within(limit), true),
+                (true, true, _) | (true, _, Some(_)) => {
+                    (target.accepting_within(SHORT_TIMEOUT), true)
+                }
+                (true, false, None) => (target.answering_within(SHORT_TIMEOUT), false),
             };
             let connected = self.connect(&limited).await;
+            self.reachability.record(
+                target,
+                connected.as_ref().err(),
+                brief.is_none() && !has_failed,
+            );
             if is_full {
                 state.last_full_attempt = Some(Instant::now());
             }
@@ -193,6 +224,8 @@ impl Connect for Connections {
                     state.node = Some(node.clone());
                     Ok(node)
                 }
+                // It must not shorten or answer a later attempt with the connect timeout.
+                Err(error) if brief.is_some() && error.is_unanswered() => Err(error),
                 Err(error) => {
                     state.failed = Some((Instant::now(), error.clone()));
                     Err(error)

@@ -160,6 +160,9 @@ pub struct Timing {
     pub connect: Duration,
     /// A shorter deadline for the TCP connection alone.
     pub accept: Option<Duration>,
+    /// That deadline for callers with little [`Patience`](crate::Patience). It allows for two lost
+    /// packets. `None` if the user has chosen the connect timeout.
+    pub brief: Option<Duration>,
     /// For the login: an agent may wait for a confirmation.
     pub login: Duration,
     /// For the first line of the helper, and for each 256 KiB of its upload.
@@ -175,6 +178,7 @@ impl Default for Timing {
         Self {
             connect: Duration::from_secs(10),
             accept: None,
+            brief: Some(Duration::from_secs(4)),
             login: Duration::from_secs(30),
             start: Duration::from_secs(30),
             keepalive_interval: Duration::from_secs(10),

@@ -44,6 +44,7 @@ impl ProxyProcess {
             reason,
             output: String::new(),
             is_misconfigured: true,
+            has_timed_out: false,
         };
         let line = command_line(template, host, port, user).map_err(failed)?;
         let mut command = Command::new("/bin/sh");
@@ -101,6 +102,7 @@ impl ProxyProcess {
             output: errors.printable(),
             // The shell's codes for "not executable" and "not found".
             is_misconfigured: matches!(code, Some(126 | 127)),
+            has_timed_out: matches!(error, Error::Timeout { .. }),
         }
     }
 }

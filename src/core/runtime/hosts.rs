@@ -10,7 +10,7 @@ use std::{
 use formats::name::NodeKey;
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
-    Client, Node, SshTarget,
+    Client, Node, Patience, SshTarget,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
 use model::{Problem, Problems};
@@ -18,10 +18,6 @@ use planning::config::node::{NODES, NodeConfig};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{diagnostics::HostError, executor::Retry, session::Session};
-
-/// The TCP connect timeout for a host that a resource can do without. It allows for two lost
-/// packets.
-const OPTIONAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a host may be unreachable during a change before the change fails.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -52,6 +48,8 @@ fn limit(call: &str) -> Duration {
 pub struct Hosts<Context> {
     context: Arc<Context>,
     targets: BTreeMap<NodeKey, SshTarget>,
+    /// The nodes that do not get [`Patience::Full`].
+    patience: BTreeMap<NodeKey, Patience>,
     /// Nodes with `machine`, whose hosts may have been created seconds ago.
     managed: BTreeSet<NodeKey>,
     /// When each host's transient errors began.
@@ -108,15 +106,19 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }
-        Ok(Self { context: Arc::clone(context), targets, managed, failing: Mutex::default() })
+        Ok(Self {
+            context: Arc::clone(context),
+            targets,
+            patience: BTreeMap::new(),
+            managed,
+            failing: Mutex::default(),
+        })
     }
 
-    /// Shortens the connect timeout of nodes that a resource can do without.
-    pub fn shorten_connect_timeouts(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
-        let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
-        for (_, target) in spared {
-            *target = target.accepting_within(OPTIONAL_CONNECT_TIMEOUT);
-        }
+    /// Sets how long to wait for the selected nodes if they are dead.
+    pub fn set_patience(&mut self, patience: Patience, is_selected: impl Fn(&NodeKey) -> bool) {
+        let selected = self.targets.keys().filter(|key| is_selected(key));
+        self.patience.extend(selected.map(|key| (key.clone(), patience)));
     }
 
     /// Whether a plan must tolerate this error because the apply waits for the host. Core plans
@@ -145,7 +147,8 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
 
     /// The helper on the host of a node.
     pub async fn node(&self, key: &NodeKey) -> Result<Node, HostError> {
-        let node = self.context.pool.node(&self.targets[key]).await;
+        let patience = self.patience.get(key).copied().unwrap_or_default();
+        let node = self.context.pool.reach(&self.targets[key], patience).await;
         node.map_err(|source| HostError::Connect { key: key.clone(), source: Box::new(source) })
     }
 

@@ -190,8 +190,8 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let began = tokio::time::Instant::now();
     for answer in join_all((0..10).map(|_| pool.node(&silent))).await {
         let error = answer.expect_err("nothing answers");
-        assert!(matches!(error, Error::Timeout { doing: "connecting", .. }), "{error:?}");
-        assert!(error.is_unreachable() && error.is_transient());
+        assert!(matches!(error, Error::Timeout { doing: "exchanging keys", .. }), "{error:?}");
+        assert!(error.is_unreachable() && error.is_transient() && error.hint().contains("MTU"));
     }
     assert!(began.elapsed() < Duration::from_millis(2900), "{:?}", began.elapsed());
 
@@ -232,10 +232,11 @@ async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
     proxy.stall();
     let mut slow = target_with(&sshd, |profile| {
         profile.timing.connect = Duration::from_secs(2);
+        profile.timing.brief = Some(Duration::from_secs(1));
     });
     slow.port = proxy.port();
-    let slow = slow.accepting_within(Duration::from_secs(1));
-    let error = pool(&sshd).node(&slow).await.expect_err("nothing answers");
+    let error =
+        pool(&sshd).reach(&slow, crate::Patience::BriefOnce).await.expect_err("nothing answers");
     assert!(matches!(error, Error::Timeout { seconds: 2, .. }), "{error:?}");
 }
 

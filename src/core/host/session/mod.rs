@@ -27,6 +27,7 @@ use peer::Peer;
 
 use crate::{
     Error, FirstUse, HostKey, Identity, SshTarget, Timing,
+    error::{CONNECTING, EXCHANGING_KEYS},
     error::{HostKeyError, LOGGING_IN},
     known_hosts::{self, KnownKeys},
     profile::{self, Bastion},
@@ -139,11 +140,17 @@ impl Hop<'_> {
         let mut first_mismatch = None;
         loop {
             let mut proxy = None;
-            let attempt =
-                self.exchange(through.as_ref(), &mut proxy, resolver, &known, &algorithms);
-            let mut handshake = timeout(self.timing.connect, attempt)
-                .await
-                .unwrap_or_else(|_| Err(self.timeout(self.timing.connect, "connecting")));
+            let mut doing = CONNECTING;
+            let attempt = self.exchange(
+                through.as_ref(),
+                (&mut proxy, &mut doing),
+                resolver,
+                &known,
+                &algorithms,
+            );
+            let handshake = timeout(self.timing.connect, attempt).await;
+            let mut handshake =
+                handshake.unwrap_or_else(|_| Err(self.timeout(self.timing.connect, doing)));
             if let Err(error) = &mut handshake
                 && let Some(proxy) = proxy.take()
             {
@@ -191,12 +198,12 @@ impl Hop<'_> {
         self.host_key_alias.map_or((self.host, self.port), |alias| (alias, 22))
     }
 
-    /// Connects and exchanges keys. A proxy command is left in `proxy`, so that it outlives a
-    /// timeout.
+    /// Connects and exchanges keys. A proxy command is left in `proxy`, and the activity in
+    /// `doing`, so that they outlive a timeout.
     async fn exchange(
         &self,
         through: Option<&(Box<Session>, &str)>,
-        proxy: &mut Option<ProxyProcess>,
+        (proxy, doing): (&mut Option<ProxyProcess>, &mut &'static str),
         resolver: &Resolver,
         known: &KnownKeys,
         algorithms: &[Algorithm],
@@ -230,6 +237,7 @@ impl Hop<'_> {
                     .map_err(|error| self.connect_error(error))?;
                 // The traffic is small requests and responses, which Nagle's algorithm would delay.
                 stream.set_nodelay(true).map_err(|error| self.connect_error(error))?;
+                *doing = EXCHANGING_KEYS;
                 client::connect_stream(config, stream, peer).await
             }
             (Some((session, bastion)), _) => {
@@ -245,6 +253,7 @@ impl Hop<'_> {
                     port: self.port,
                     why: forward_text(&error),
                 })?;
+                *doing = EXCHANGING_KEYS;
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
@@ -264,7 +273,7 @@ impl Hop<'_> {
     async fn accepted<T>(&self, connection: impl Future<Output = T>) -> Result<T, Error> {
         match self.timing.accept {
             Some(limit) => {
-                timeout(limit, connection).await.map_err(|_| self.timeout(limit, "connecting"))
+                timeout(limit, connection).await.map_err(|_| self.timeout(limit, CONNECTING))
             }
             None => Ok(connection.await),
         }

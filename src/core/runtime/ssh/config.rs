@@ -38,7 +38,8 @@ pub struct Connection {
     /// Password for sudo on the hosts. Not needed for root or with `NOPASSWD`.
     #[tf(optional, sensitive)]
     pub sudo_password: Attr<String>,
-    /// Timeout of each connection attempt. Default: `"10s"`.
+    /// Timeout of each connection attempt. Default: `"10s"`, except that a plan gives up after 4 s
+    /// on a directly reached host that does not accept the TCP connection.
     #[tf(optional)]
     pub connect_timeout: Attr<String>,
     /// Path of an OpenSSH client configuration, such as `~/.ssh/config`, which supplies the

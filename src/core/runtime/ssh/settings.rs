@@ -39,6 +39,8 @@ pub struct Settings {
     login: Login,
     sudo_password: Option<Secret>,
     connect_timeout: Option<Duration>,
+    /// The connect timeout of a command without its flag.
+    command_timeout: Option<Duration>,
     jump_hosts: Vec<JumpHost>,
     proxy_command: Option<String>,
     config: Option<ConfigFile>,
@@ -116,6 +118,7 @@ impl Settings {
             login: Login::read(&block.login, path, diagnostics),
             sudo_password: sudo_password.map(Secret::new),
             connect_timeout,
+            command_timeout: None,
             jump_hosts,
             proxy_command: proxy_command.map(str::to_owned),
             config: config.map(|file| ConfigFile::new(at_home(file))),
@@ -123,12 +126,18 @@ impl Settings {
         }
     }
 
+    /// The default connect timeout of a command.
+    pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
+
     /// The settings of a command. Unlike the provider, a command reads `~/.ssh/config` by default,
     /// and offers the agent's keys in addition to a named one.
     ///
     /// # Errors
     /// The OpenSSH configuration cannot be read.
-    pub fn of_command(options: Connection, connect_timeout: Duration) -> Result<Self, String> {
+    pub fn of_command(
+        options: Connection,
+        connect_timeout: Option<Duration>,
+    ) -> Result<Self, String> {
         let mut block = options.with_environment(|name| env::var(name).ok());
         if block.config_file.is_null() && at_home("~/.ssh/config").is_file() {
             block.config_file = "~/.ssh/config".into();
@@ -140,7 +149,8 @@ impl Settings {
         if !settings.login.keys.is_empty() && agent_socket().is_some() {
             settings.login.agent = Some(true);
         }
-        settings.connect_timeout = Some(connect_timeout);
+        (settings.connect_timeout, settings.command_timeout) =
+            (connect_timeout, Some(Self::COMMAND_TIMEOUT));
         Ok(settings)
     }
 
@@ -175,6 +185,9 @@ impl Settings {
         profile.host_key_alias = config.host_key_alias;
         profile.sudo_password.clone_from(&self.sudo_password);
         if let Some(limit) = self.connect_timeout.or(config.connect_timeout) {
+            (profile.timing.connect, profile.timing.brief) = (limit, None);
+        }
+        if let Some(limit) = self.command_timeout.filter(|_| self.connect_timeout.is_none()) {
             profile.timing.connect = limit;
         }
         Ok(SshTarget {

@@ -81,6 +81,7 @@ pub use spec::restore::{Restore, Restored};
 pub use spec::trust::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use spec::{ClientNames, Spec};
 pub use state::cluster::ClusterState;
+pub use state::departure::Departure;
 pub use state::inputs::configuration_file::other_trusted_roots;
 pub use state::inputs::election::election_wait;
 pub use state::inputs::healthy_peer::{healthy_peer, healthy_peer_or_self};

@@ -237,14 +237,13 @@ pub(super) struct LoginArguments {
     /// The OpenSSH client configuration, or none (default: ~/.ssh/config)
     #[arg(long, value_name = "FILE")]
     pub(super) ssh_config: Option<String>,
-    /// The connection timeout for each host
+    /// The connection timeout for each host (default: 5, of which 4 for the TCP connection)
     #[arg(
         long,
         value_name = "SECONDS",
-        default_value_t = 5,
         value_parser = clap::value_parser!(u32).range(1..)
     )]
-    pub(super) timeout: u32,
+    pub(super) timeout: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -31,7 +31,9 @@ pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<
             let user = user.clone().or_else(|| node.user.clone());
             settings.target(&NodeConfig { user, ..node.clone() })
         }),
-        timeout: connect_timeout(arguments) * 2 + SLOW_MEMBER,
+        // `--watch` must notice a host that returns.
+        patience: host::Patience::Brief,
+        timeout: connect_timeout(arguments).unwrap_or(Settings::COMMAND_TIMEOUT) * 2 + SLOW_MEMBER,
     })
 }
 
@@ -50,6 +52,6 @@ pub(super) fn ssh_settings(arguments: &LoginArguments) -> Result<Settings, Strin
     Settings::of_command(options, connect_timeout(arguments))
 }
 
-fn connect_timeout(arguments: &LoginArguments) -> Duration {
-    Duration::from_secs(arguments.timeout.into())
+fn connect_timeout(arguments: &LoginArguments) -> Option<Duration> {
+    arguments.timeout.map(|seconds| Duration::from_secs(seconds.into()))
 }

@@ -101,7 +101,7 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
         return false;
     };
     let limit = state.common.timeouts.limit(Operation::Read);
-    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit).await;
     etcd_cluster::has_left(&ClusterState::new(&target.desired, &Observed::of(facts)))
 }
 
@@ -144,7 +144,7 @@ pub(crate) async fn remove_unfinished(
 /// reached quorum.
 async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Config) -> Option<Observed> {
     let limit = state.common.timeouts.limit(Operation::Read);
-    let (facts, _) = observe::all(hosts, desired, limit, false).await;
+    let (facts, _) = observe::all(hosts, desired, limit).await;
     let observed = Observed::of(facts);
     etcd_cluster::is_abandoned(desired, &observed).then_some(observed)
 }

@@ -94,7 +94,7 @@ pub(super) async fn take(target: &Target<Desired>, state: &Config) -> Result<Pro
 /// The location of the snapshot of an interrupted destroy, if the planner accepts one.
 async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> Option<String> {
     let limit = state.common.timeouts.limit(Operation::Read);
-    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit).await;
     if needs_new_final_snapshot(&Observed::of(facts)) {
         return None;
     }

@@ -57,7 +57,7 @@ async fn withdrawal(
     limit: Duration,
 ) -> Result<(Desired, Observed, Plan), Problems> {
     let desired = target.desired.with(|next| next.change.is_withdrawal = true);
-    let observed = Observed::of(observe::all(&target.hosts, &desired, limit, false).await.0);
+    let observed = Observed::of(observe::all(&target.hosts, &desired, limit).await.0);
     let plan = plan(&desired, &observed);
     if plan.blocked.is_empty() {
         return Ok((desired, observed, plan));

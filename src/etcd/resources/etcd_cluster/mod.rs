@@ -160,7 +160,7 @@ impl Kind for EtcdCluster {
         let (mut facts, failures) = if stage == Stage::Read {
             observe::refresh(&target.hosts, &target.desired, limit).await
         } else {
-            observe::all(&target.hosts, &target.desired, limit, false).await
+            observe::all(&target.hosts, &target.desired, limit).await
         };
         if stage == Stage::Change {
             peer_probe::add(&target.hosts, &target.desired, &mut facts).await;

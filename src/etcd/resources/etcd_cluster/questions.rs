@@ -61,7 +61,7 @@ pub(super) async fn query(
                 view.answers.places = Some(places);
             }
             Question::Disks => {
-                let (facts, _) = observe::all(hosts, desired, OBSERVE_TIMEOUT, false).await;
+                let (facts, _) = observe::all(hosts, desired, OBSERVE_TIMEOUT).await;
                 view.answers.disks = Some(Observed::of(facts));
             }
         }

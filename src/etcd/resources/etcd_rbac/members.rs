@@ -53,7 +53,7 @@ impl Members {
     /// Gives up quickly on each host but the last, because any one of them can answer.
     pub(super) fn hurried(mut self) -> Self {
         let last = self.hosts.keys().last().cloned();
-        self.hosts.shorten_connect_timeouts(|key| Some(key) != last.as_ref());
+        self.hosts.set_patience(host::Patience::BriefOnce, |key| Some(key) != last.as_ref());
         self
     }
 

@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use host::{
-    Pool, SshTarget,
+    Patience, Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
 };
 use model::Problem;
@@ -35,6 +35,7 @@ pub(super) type HostResults = HashMap<SshTarget, HostResult>;
 pub(crate) struct HostAccess {
     pub(crate) pool: Pool,
     pub(crate) route: Box<Route>,
+    pub(crate) patience: Patience,
     /// The time limit for connecting to one host and observing it.
     pub(crate) timeout: Duration,
 }
@@ -46,6 +47,7 @@ impl HostAccess {
         Self {
             pool: context.pool.clone(),
             route: Box::new(move |node| context.logins.known_target(node)),
+            patience: Patience::BriefOnce,
             timeout: DATA_SOURCE_TIMEOUT,
         }
     }
@@ -90,7 +92,7 @@ impl HostAccess {
 
     pub(crate) async fn observe(&self, target: &SshTarget, request: ObserveRequest) -> HostResult {
         let call = async {
-            let node = self.pool.node(target).await;
+            let node = self.pool.reach(target, self.patience).await;
             let node = node.map_err(|error| connection_failure(&error))?;
             let response = node.call_within(self.timeout, "Observe", |mut client| async move {
                 client.observe(request).await

@@ -176,6 +176,23 @@ async fn observe(
 ) -> Vec<Observed> {
     let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
     let mut parts: HashMap<SshTarget, Vec<Part>> = HashMap::new();
+    let request = |resource: &Resource, key: &NodeKey| {
+        // A dial to an unreachable node shows nothing new, and would take its whole timeout.
+        let dead =
+            resource.nodes.values().filter(|node| access.reachable_target(node, ledgers).is_err());
+        let dead: BTreeSet<&str> = dead
+            .flat_map(|node| {
+                [Some(&*node.host), node.address.as_deref(), node.advertise.as_deref()]
+            })
+            .flatten()
+            .collect();
+        let mut request = resource.request(key, depth);
+        request.dials.retain(|dial| {
+            let (host, _) = dial.rsplit_once(':').unwrap_or_default();
+            !dead.contains(host.trim_matches(['[', ']']))
+        });
+        request
+    };
     for (index, resource) in resources.iter().enumerate() {
         for (key, node) in &resource.nodes {
             let Ok(key) = NodeKey::parse(key) else {
@@ -184,7 +201,7 @@ async fn observe(
             match access.reachable_target(node, ledgers) {
                 Ok(target) => parts.entry(target).or_default().push(Part {
                     resource: index,
-                    request: resource.request(&key, depth),
+                    request: request(resource, &key),
                     key,
                 }),
                 Err(reason) => {

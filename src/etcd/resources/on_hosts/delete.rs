@@ -73,7 +73,9 @@ async fn try_delete<K: Kind>(
         return Err(checked);
     }
     let context = ready(setup)?;
-    let target = Target::read::<K>(&context, state)?;
+    let mut target = Target::read::<K>(&context, state)?;
+    // A host is forgotten only after the whole connect timeout.
+    target.hosts.set_patience(host::Patience::FullOnce, |_| true);
     let behind = generation::check_removal::<K>(&target, state).await;
     if behind.has_errors() {
         return Err(behind);

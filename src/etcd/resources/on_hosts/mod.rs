@@ -6,6 +6,7 @@ mod create;
 mod delete;
 mod generation;
 mod joining;
+mod leaving;
 mod machines;
 pub(crate) mod observe;
 mod plan;

@@ -102,7 +102,8 @@ fn target<K: Kind>(
 ) -> Option<Target<K::Desired>> {
     let context = ready(setup).ok()?;
     let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
-    target.map_err(|found| diagnostics.extend(found)).ok()
+    let target = target.map_err(|found| diagnostics.extend(found)).ok()?;
+    Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })
 }
 
 async fn plan_creation<K: Kind>(

@@ -33,7 +33,7 @@ pub(super) async fn read<K: Kind>(
     };
     creation::note::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
-        Ok(target) => target,
+        Ok(target) => target.hurried(),
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
     // Everything in the state has been applied.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use host::Patience;
 use model::Problems;
 use planner::{
     config::{node::NodeConfig, nodes::Nodes},
@@ -41,13 +42,19 @@ impl<D: OnHosts> Target<D> {
     ) -> Result<Self, Problems> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
         let mut hosts = Hosts::new(context, &nodes.entries)?;
-        hosts.shorten_connect_timeouts(|key| desired.can_spare(key));
-        Ok(Self {
-            hosts,
-            // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
-            ca: Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?,
-            desired,
-        })
+        hosts.set_patience(Patience::Brief, |key| desired.can_spare(key));
+        // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
+        let mut ca = Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?;
+        ca.set_patience(Patience::FullOnce, |_| true);
+        Ok(Self { hosts, ca, desired })
+    }
+
+    /// For a refresh or the plan after it, which change nothing: a dead host costs them one brief
+    /// attempt in all.
+    pub(crate) fn hurried(mut self) -> Self {
+        self.hosts.set_patience(Patience::BriefOnce, |_| true);
+        self.ca.set_patience(Patience::BriefOnce, |_| true);
+        self
     }
 
     /// Builds the target of a plan or a state.

@@ -1,11 +1,9 @@
 //! Updates an existing resource.
 
-use std::sync::Arc;
-
+use futures::future::join;
 use model::{Problems, Severity};
 use planner::{
     config::timeouts::Operation,
-    etcd_cluster::names,
     lifecycle::{
         check::Stage,
         identity::refuse_unidentified,
@@ -25,15 +23,15 @@ use tf_plugin::provider::{Change, Outcome};
 use super::{
     Job, Kind, RunResult, Target,
     create::recreate,
-    delete::remove_from_hosts,
     generation,
+    leaving::{leave, leaving, try_dead_hosts},
     machines::Machines,
     observe::unobserved,
     settings::{Hosted as _, is_unchanged, updated, with_settings, without_hosts},
     stored, timer_helper,
 };
 use crate::{
-    context::{Context, Setup, known_archives},
+    context::{Setup, known_archives},
     lifecycle::outcome::present,
     remote::session,
 };
@@ -175,19 +173,23 @@ async fn try_update<K: Kind>(
         .await
         .map_err(|error| error.problem(format!("{what} could not start")))?;
 
-    let job = Job {
-        target: &target,
-        desired,
-        locked: &locked,
-        view,
-        config: &change.config,
-        announced: Some(Planned::load(&change.private).consent),
-        is_partial: !change.planned.common().generation.is_unknown(),
+    let (leaving, known) = (leaving::<K>(&context, change, desired), view.known.clone());
+    let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));
+    let run = async {
+        let job = Job {
+            target: &target,
+            desired,
+            locked: &locked,
+            view,
+            config: &change.config,
+            announced: Some(Planned::load(&change.private).consent),
+            is_partial: !change.planned.common().generation.is_unknown(),
+        };
+        let ran = K::run(job, limits).await;
+        locked.release().await;
+        ran
     };
-    let mut ran =
-        K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Update)))
-            .await;
-    locked.release().await;
+    let (mut ran, ()) = join(run, try_dead_hosts(&leaving, &known)).await;
     let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
         let mut failure = diagnostics::run(&what, &error, next);
@@ -218,56 +220,4 @@ async fn try_update<K: Kind>(
         ran.generation = Some(age.next());
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))
-}
-
-/// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning
-/// for a cluster or a CA, which has already excluded those hosts.
-async fn leave<K: Kind>(
-    context: &Arc<Context>,
-    change: &Change<K::Config>,
-    desired: &K::Desired,
-) -> Problems {
-    let mut problems = try_leave::<K>(context, change, desired).await.unwrap_or_else(|found| found);
-    for problem in problems.0.iter_mut().filter(|problem| problem.is_error()) {
-        if K::Desired::LEAVES_LAST {
-            problem.severity = Severity::Warning;
-            problem.add_line(&format!(
-                "That host is no longer needed. To remove what is left on it, run\n  {}",
-                names::leave_command(&desired.owner(), desired.id())
-            ));
-        } else {
-            problem.add_line(&format!(
-                "The host stays in the state, because it still has the {}. Repair it and apply \
-                 again. If it is beyond repair, power it off, set forget_unreachable = true, and \
-                 apply. New hosts are set up, but not in the state until then. To revert instead, \
-                 run this on each of them:\n  {}",
-                K::Desired::WHAT,
-                names::leave_command(&desired.owner(), desired.id())
-            ));
-        }
-    }
-    problems
-}
-
-async fn try_leave<K: Kind>(
-    context: &Arc<Context>,
-    change: &Change<K::Config>,
-    desired: &K::Desired,
-) -> Result<Problems, Problems> {
-    let mut state = change.planned.clone();
-    if K::Desired::LEAVES_DEAD_HOSTS {
-        state.common_mut().forget_unreachable = true.into();
-    }
-    let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
-    let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
-    let leaving = leaving.unwrap_or_default();
-    let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
-    before.nodes.entries.retain(|key, _| is_leaving(key));
-    match before.desired {
-        Some(desired) if !leaving.is_empty() => {
-            let target = Target::new(context, &before.nodes, None, desired)?;
-            remove_from_hosts::<K>(&target, &state).await
-        }
-        _ => Ok(Problems::new()),
-    }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod corruption;
+pub(crate) mod departure;
 mod facts;
 pub(crate) mod hosts;
 pub(crate) mod inputs;

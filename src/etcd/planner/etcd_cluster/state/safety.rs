@@ -122,7 +122,7 @@ fn is_healthy_voter(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.is_healthy(key) && matches!(state.standing(key), Standing::Voter(_) | Standing::Unknown)
 }
 
-fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> + 'a {
+pub(super) fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> + 'a {
     let healthy = state.healthy_ids();
     let members = state.listed_former().into_iter();
     members

@@ -9,9 +9,9 @@ use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, Observe
 use planner::{
     config::address,
     etcd_cluster::{
-        ClusterState, Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added,
-        admitted, defragmentation_units, election_wait, files, kept_stem, names, old_data_paths,
-        other_trusted_roots, peer_ports, revocation_timer, without_data,
+        ClusterState, Departure, Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust,
+        added, admitted, defragmentation_units, election_wait, files, kept_stem, names,
+        old_data_paths, other_trusted_roots, peer_ports, revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
@@ -29,9 +29,40 @@ use crate::remote::{
     hosts::{Hosts, observe_hosts},
 };
 
+/// The timeout for a former member that is already known to be down.
+const DOWN_TIMEOUT_MS: u32 = 500;
+
+/// The client URLs of former members that need not delay every observation of an apply.
+#[derive(Default)]
+pub(super) struct Departed {
+    /// They are not in the member list, so their health does not count.
+    removed: Vec<String>,
+    /// The refresh could not reach their hosts, and they were not healthy since.
+    down: Vec<String>,
+}
+
+impl Departed {
+    pub(super) fn of(desired: &Desired, known: &Observed, last: &Observed) -> Self {
+        let (state, mut departed) = (ClusterState::new(desired, last), Self::default());
+        for former in &desired.change.former {
+            let is_unreachable = matches!(known.hosts.get(&former.key), Some(Fact::Unknown(_)));
+            match state.departure(former) {
+                Departure::Removed => departed.removed.push(former.client_url.clone()),
+                // Of several, one that returns may be needed for the removal of another.
+                Departure::Unhealthy if is_unreachable && desired.change.former.len() == 1 => {
+                    departed.down.push(former.client_url.clone());
+                }
+                Departure::Unhealthy | Departure::MayVote => {}
+            }
+        }
+        departed
+    }
+}
+
 /// What an observation tests in addition.
 #[derive(Clone, Copy)]
-struct Probes {
+struct Probes<'a> {
+    departed: &'a Departed,
     /// Whether each host reaches the CA.
     ca: bool,
     /// Whether each member commits a raft entry.
@@ -39,15 +70,24 @@ struct Probes {
 }
 
 /// Observes all hosts concurrently, and again those whose data appears lost: it may have been
-/// created during the first round, or be in other directories than configured. With `tries_ca`,
-/// each host also probes the CA.
+/// created during the first round, or be in other directories than configured.
 pub(super) async fn all(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
-    tries_ca: bool,
 ) -> (Facts, Vec<HostError>) {
-    let probes = Probes { ca: tries_ca, commits: true };
+    before_wave(hosts, desired, limit, false, &Departed::default()).await
+}
+
+/// Like [`all`], during a run. With `tries_ca`, each host also probes the CA.
+pub(super) async fn before_wave(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    tries_ca: bool,
+    departed: &Departed,
+) -> (Facts, Vec<HostError>) {
+    let probes = Probes { departed, ca: tries_ca, commits: true };
     Box::pin(with_probes(hosts, desired, limit, probes)).await
 }
 
@@ -57,7 +97,7 @@ pub(super) async fn refresh(
     desired: &Desired,
     limit: Duration,
 ) -> (Facts, Vec<HostError>) {
-    let probes = Probes { ca: true, commits: false };
+    let probes = Probes { departed: &Departed::default(), ca: true, commits: false };
     let started = Instant::now();
     let (facts, troubles) = loop {
         // An unreachable host delays the result, so what counts is when the members were queried.
@@ -76,7 +116,7 @@ async fn with_probes(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
-    probes: Probes,
+    probes: Probes<'_>,
 ) -> (Facts, Vec<HostError>) {
     let (facts, troubles) = of_nodes(hosts, desired, limit, probes).await;
     let observed = Observed::of(facts);
@@ -94,7 +134,7 @@ async fn of_nodes(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
-    probes: Probes,
+    probes: Probes<'_>,
 ) -> (Facts, Vec<HostError>) {
     let owner = names::owner(&desired.name);
     // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for
@@ -103,6 +143,15 @@ async fn of_nodes(
     let request = |key: &NodeKey| {
         let mut request = request(desired, key);
         request.issuers.clone_from(&issuers);
+        // The first query is for the node's own member, which may have the URL of a former one.
+        let mut others = request.etcd.split_off(1);
+        others.retain(|query| !probes.departed.removed.contains(&query.endpoint));
+        for query in &mut others {
+            if probes.departed.down.contains(&query.endpoint) {
+                query.timeout_ms = DOWN_TIMEOUT_MS;
+            }
+        }
+        request.etcd.extend(others);
         for query in &mut request.etcd {
             query.lazy_alarms = !probes.commits;
         }

@@ -171,7 +171,9 @@ impl<'a> ClusterWork<'a> {
     async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
         self.await_cluster_version().await?;
         let is_creation = held(&self.run).is_creation();
-        Ok(observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await)
+        let departed = observe::Departed::of(self.desired, &self.job.view.known, &held(&self.last));
+        Ok(observe::before_wave(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation, &departed)
+            .await)
     }
 
     /// The error for a host that became unreachable during this run, while it is still being waited

@@ -140,7 +140,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
             Task::Observe(desired) => {
                 self.observed =
-                    Observed::of(observe::all(hosts, &desired, OBSERVE_TIMEOUT, false).await.0);
+                    Observed::of(observe::all(hosts, &desired, OBSERVE_TIMEOUT).await.0);
                 Ok(())
             }
             Task::Run(desired, steps) => {

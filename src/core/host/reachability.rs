@@ -1,0 +1,137 @@
+//! Which routes have not accepted a connection: one record for each, shared by all logins.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::time::Instant;
+
+use crate::{Bastion, Error, SshTarget};
+
+/// How long a failure stands for its route.
+pub(crate) const REMEMBERED: Duration = Duration::from_mins(1);
+
+/// A caller that may give up a host relies on no attempt that is older.
+const RECENT: Duration = Duration::from_secs(5);
+
+/// How long a caller waits for a host that does not accept the TCP connection. A slow host does
+/// accept it, and always gets the whole connect timeout for the rest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Patience {
+    /// A new attempt with the connect timeout, for decisions about quorum and fencing.
+    #[default]
+    Full,
+    /// The same, unless such an attempt on this route has failed, and the last one seconds ago.
+    FullOnce,
+    /// A new attempt with [`Timing::brief`](crate::Timing::brief).
+    Brief,
+    /// The same, unless any attempt on this route has just failed.
+    BriefOnce,
+}
+
+impl Patience {
+    pub(crate) fn is_brief(self) -> bool {
+        matches!(self, Self::Brief | Self::BriefOnce)
+    }
+}
+
+/// What decides whether a TCP connection succeeds.
+#[derive(PartialEq, Eq, Hash)]
+struct Route {
+    host: String,
+    port: u16,
+    bastion: Option<Bastion>,
+    proxy_command: Option<String>,
+}
+
+impl Route {
+    fn of(SshTarget { host, port, profile, .. }: &SshTarget) -> Self {
+        let (bastion, proxy_command) = (profile.bastion.clone(), profile.proxy_command.clone());
+        Self { host: host.clone(), port: *port, bastion, proxy_command }
+    }
+}
+
+struct Failure {
+    error: Error,
+    at: Instant,
+    /// When the last attempt with the connect timeout failed.
+    full_at: Option<Instant>,
+}
+
+#[derive(Default)]
+pub(crate) struct Reachability(Mutex<HashMap<Route, Failure>>);
+
+impl Reachability {
+    fn routes(&self) -> MutexGuard<'_, HashMap<Route, Failure>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The failure that answers a call from `requested_at` without an attempt.
+    pub(crate) fn failure(
+        &self,
+        target: &SshTarget,
+        patience: Patience,
+        requested_at: Instant,
+    ) -> Option<Error> {
+        let routes = self.routes();
+        let failure = routes.get(&Route::of(target))?;
+        let at = if patience.is_brief() { failure.at } else { failure.full_at? };
+        let is_reused = match patience {
+            Patience::Full => false,
+            Patience::Brief => at > requested_at,
+            Patience::FullOnce => at.elapsed() < REMEMBERED && failure.at.elapsed() < RECENT,
+            Patience::BriefOnce => at.elapsed() < REMEMBERED,
+        };
+        is_reused.then(|| failure.error.clone())
+    }
+
+    /// Records the result of an attempt. Any answer, also a refusal, shows that the route works.
+    pub(crate) fn record(&self, target: &SshTarget, error: Option<&Error>, is_full: bool) {
+        let (route, mut routes) = (Route::of(target), self.routes());
+        let before = routes.remove(&route);
+        if let Some(error) = error.filter(|error| error.is_unanswered()) {
+            let at = Instant::now();
+            let full_at = if is_full { Some(at) } else { before.and_then(|before| before.full_at) };
+            routes.insert(route, Failure { error: error.clone(), at, full_at });
+        }
+    }
+
+    pub(crate) fn has_failed(&self, target: &SshTarget) -> bool {
+        let routes = self.routes();
+        routes.get(&Route::of(target)).is_some_and(|failure| failure.at.elapsed() < REMEMBERED)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::{Patience::*, *};
+    use crate::{Profile, error::CONNECTING};
+
+    fn target(user: &str) -> SshTarget {
+        let profile = Arc::new(Profile::new(user));
+        SshTarget { host: "192.0.2.1".to_owned(), port: 22, user: None, host_key: None, profile }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failure_serves_other_logins_but_no_caller_that_needs_a_new_or_longer_attempt() {
+        let timeout = |doing| Error::Timeout { host: String::new(), port: 22, seconds: 4, doing };
+        let record = Reachability::default();
+        let spared = || {
+            let is_spared =
+                |patience| record.failure(&target("other"), patience, Instant::now()).is_some();
+            [Full, FullOnce, Brief, BriefOnce].map(is_spared)
+        };
+        record.record(&target("root"), Some(&timeout(CONNECTING)), false);
+        assert_eq!(spared(), [false, false, false, true]);
+        record.record(&target("root"), Some(&timeout(CONNECTING)), true);
+        assert_eq!(spared(), [false, true, false, true]);
+        tokio::time::advance(RECENT).await;
+        assert_eq!(spared(), [false, false, false, true], "the host may have returned");
+        record.record(&target("root"), Some(&timeout("exchanging keys")), true);
+        assert_eq!(spared(), [false; 4], "a slow host is alive");
+    }
+}

@@ -1,0 +1,82 @@
+//! Cleans up the hosts that an update leaves.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use host::Patience;
+use model::{Problems, Severity};
+use planner::{etcd_cluster::names, lifecycle::on_hosts::OnHosts, observation::observed::Observed};
+use tf_plugin::provider::Change;
+
+use super::{Kind, Target, delete::remove_from_hosts, settings::Hosted as _};
+use crate::context::Context;
+
+/// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning
+/// for a cluster or a CA, which has already excluded those hosts.
+pub(super) async fn leave<K: Kind>(
+    context: &Arc<Context>,
+    change: &Change<K::Config>,
+    desired: &K::Desired,
+) -> Problems {
+    let mut problems = try_leave::<K>(leaving::<K>(context, change, desired), change)
+        .await
+        .unwrap_or_else(|found| found);
+    for problem in problems.0.iter_mut().filter(|problem| problem.is_error()) {
+        if K::Desired::LEAVES_LAST {
+            problem.severity = Severity::Warning;
+            problem.add_line(&format!(
+                "That host is no longer needed. To remove what is left on it, run\n  {}",
+                names::leave_command(&desired.owner(), desired.id())
+            ));
+        } else {
+            problem.add_line(&format!(
+                "The host stays in the state, because it still has the {}. Repair it and apply \
+                 again. If it is beyond repair, power it off, set forget_unreachable = true, and \
+                 apply. New hosts are set up, but not in the state until then. To revert instead, \
+                 run this on each of them:\n  {}",
+                K::Desired::WHAT,
+                names::leave_command(&desired.owner(), desired.id())
+            ));
+        }
+    }
+    problems
+}
+
+async fn try_leave<K: Kind>(
+    leaving: Leaving<K::Desired>,
+    change: &Change<K::Config>,
+) -> Result<Problems, Problems> {
+    let Some(target) = leaving? else { return Ok(Problems::new()) };
+    let mut state = change.planned.clone();
+    if K::Desired::LEAVES_DEAD_HOSTS {
+        state.common_mut().forget_unreachable = true.into();
+    }
+    remove_from_hosts::<K>(&target, &state).await
+}
+
+/// The previous configuration on the hosts that leave, if there are any.
+type Leaving<D> = Result<Option<Target<D>>, Problems>;
+
+pub(super) fn leaving<K: Kind>(
+    context: &Arc<Context>,
+    change: &Change<K::Config>,
+    desired: &K::Desired,
+) -> Leaving<K::Desired> {
+    let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
+    let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
+    let leaving = leaving.unwrap_or_default();
+    let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
+    before.nodes.entries.retain(|key, _| is_leaving(key));
+    let Some(desired) = before.desired.filter(|_| !leaving.is_empty()) else { return Ok(None) };
+    let mut target = Target::new(context, &before.nodes, None, desired)?;
+    target.hosts.set_patience(Patience::FullOnce, |_| true);
+    Ok(Some(target))
+}
+
+/// Connects to the leaving hosts that the refresh could not reach, so that their timeout passes
+/// during the other steps.
+pub(super) async fn try_dead_hosts<D>(leaving: &Leaving<D>, known: &Observed) {
+    let Ok(Some(Target { hosts, .. })) = leaving else { return };
+    let dead = hosts.keys().filter(|key| known.host(key).is_none());
+    join_all(dead.map(|key| hosts.node(key))).await;
+}
