@@ -99,10 +99,11 @@ resource "etcd_cluster" "this" {
   extra_options         = each.value.extra_options
   deletion_protection   = var.protected
 
+  # The CLI decodes every instance for each use of self, so the message has none. The error shows the status anyway.
   lifecycle {
     postcondition {
       condition     = self.status == "ready"
-      error_message = "etcd cluster ${self.name}: ${self.status}"
+      error_message = "etcd cluster ${each.key} is not ready."
     }
   }
 }

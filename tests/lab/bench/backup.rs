@@ -79,7 +79,7 @@ pub(super) fn measure(
     let (large, peak) = memory::watched(&helper, take);
     let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
     let what = "Backup of 2 GB, encrypted";
-    figures.seconds(what, Goal::Ratio(1.25), large?, Some(baseline));
+    figures.seconds(what, Goal::Ratio(1.2), large?, Some(baseline));
     let what = "Resident memory of the helper meanwhile";
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
 
@@ -201,7 +201,7 @@ pub(super) fn helper(host: &Host) -> Result<PathBuf, Error> {
 /// Runs commands on a host, with the clients of etcd and S3 set up.
 pub(super) fn shell(host: &Host, bucket: &Bucket, commands: &str) -> Result<String, Error> {
     let text = format!(
-        "set -e\nexport PATH=$PATH:/opt/bin:$(echo /opt/etcd/3*) URL={}/{}\n\
+        "set -e\nexport PATH=$PATH:/opt/bin:$(echo /opt/etcd/3*):$(echo /root/etcd-v*/) URL={}/{}\n\
          export CURL=\"curl --fail --silent --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 -H \
          x-amz-content-sha256:UNSIGNED-PAYLOAD\"\nexport ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 \
          ETCDCTL_CACERT=/etc/etcd/ssl/main-root_ca.crt\n\

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::{Error, timed};
 use crate::command::{self, command};
-use crate::containers::lab::Lab;
+use crate::containers::{host::Host, lab::Lab};
 use crate::home::{self, Home};
 use crate::peers::prebuilt::archive_name;
 use crate::peers::program::Program;
@@ -35,7 +35,7 @@ pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
 
 /// Seconds of copying and unpacking the archives on all hosts at once: etcd and step to each, and
 /// step-ca to the first.
-pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
+pub(super) fn copy(hosts: &[Host], archives: &Path) -> Result<f64, Error> {
     let what = "a copy of the archives";
     let path = |program: Program| {
         let release = archives.join(&program.name).join(format!("v{}", program.version));
@@ -46,8 +46,7 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     let (common, step_ca) = (&[etcd, step], &step_ca);
     timed(|| {
         let results: Vec<Result<(), Error>> = thread::scope(|scope| {
-            let copies: Vec<_> = lab
-                .hosts()
+            let copies: Vec<_> = hosts
                 .iter()
                 .enumerate()
                 .map(|(number, host)| {

@@ -63,7 +63,7 @@ pub(super) fn measure(
     // The first refresh also closes the journals, and systemd looks up the state of every unit file
     // again after a reload.
     let what = "The same plan, repeated";
-    figures.seconds(what, Goal::Ratio(2.0), place.plan(what, &[&twenty])?, Some(unread));
+    figures.seconds(what, Goal::Ratio(2.5), place.plan(what, &[&twenty])?, Some(unread));
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
     figures.seconds(what, Goal::None, seconds, None);

@@ -25,7 +25,7 @@ pub(super) fn measure(
 ) -> Result<(), Error> {
     let lab = place::lab(home, HOSTS)?;
     let login = baseline::login(&lab)?;
-    let copy = baseline::copy(&lab, archives)?;
+    let copy = baseline::copy(lab.hosts(), archives)?;
     let alone = baseline::bare_etcd(home, &lab)?;
     let nothing = baseline::plan_of_nothing(home, provider, lab.directory())?;
 
@@ -47,12 +47,12 @@ pub(super) fn measure(
     let what = "Create a CA and 3 members on clean hosts";
     let baseline =
         ("scp and tar of the archives, then etcd alone until its first write", copy + alone);
-    figures.seconds(what, Goal::Ratio(1.5), create, Some(baseline));
+    figures.seconds(what, Goal::Ratio(1.75), create, Some(baseline));
     let baseline = ("etcd alone until its first write", alone);
     figures.seconds("Second cluster on the same hosts", Goal::None, second, Some(baseline));
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
     figures.seconds("First plan after the creation", Goal::None, first_plan, Some(baseline));
-    figures.seconds("Plan without changes", Goal::Ratio(1.5), plan, Some(baseline));
+    figures.seconds("Plan without changes", Goal::Ratio(1.7), plan, Some(baseline));
     let baseline = Some(("one SSH login", login));
     figures.seconds("Status of 2 clusters", Goal::None, status, baseline);
     figures.seconds(

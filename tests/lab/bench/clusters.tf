@@ -38,7 +38,8 @@ variable "desired" {
     ca_recipient   = optional(string)
     delta_interval = optional(string)
 
-    quota_backend_bytes = optional(number, 4294967296)
+    quota_backend_bytes  = optional(number, 4294967296)
+    dependents_recipient = optional(string)
   })
   default = {}
 }
@@ -115,7 +116,8 @@ resource "etcd_cluster" "first" {
 
   lifecycle {
     postcondition {
-      condition     = self.status == "ready"
+      # With dependents, the benchmark has a dead host.
+      condition     = self.status == "ready" || var.desired.dependents_recipient != null
       error_message = "etcd cluster ${self.name}: ${self.status}"
     }
   }
@@ -133,7 +135,7 @@ resource "etcd_cluster" "more" {
   lifecycle {
     postcondition {
       condition     = self.status == "ready"
-      error_message = "etcd cluster ${self.name}: ${self.status}"
+      error_message = "etcd cluster more-${count.index} is not ready."
     }
   }
 }
@@ -170,4 +172,20 @@ resource "etcd_backup_schedule" "ca" {
   issuer     = etcd_step_ca.main.issuer
   recipients = [var.desired.ca_recipient]
   directory  = "/srv/backups"
+}
+
+resource "etcd_backup_schedule" "local" {
+  count      = var.desired.dependents_recipient == null ? 0 : 1
+  name       = "local"
+  cluster    = etcd_cluster.first.cluster
+  schedule   = "yearly"
+  recipients = [var.desired.dependents_recipient]
+  directory  = "/srv/backups"
+}
+
+resource "etcd_client_certificate" "app" {
+  count              = var.desired.dependents_recipient == null ? 0 : 1
+  name               = "app"
+  cluster            = etcd_cluster.first.cluster
+  forget_unreachable = true
 }

@@ -89,12 +89,16 @@ impl Figures {
     pub fn markdown(&self, is_quick: bool) -> String {
         let build = if is_quick { "unoptimised" } else { "release" };
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
+        let features = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+        let has_sha = features.split_whitespace().any(|word| word == "sha_ni" || word == "sha2");
+        let with = if has_sha { "with" } else { "without" };
         let runs = self.0.iter().map(|row| row.figure.values.len()).max();
         let head = format!(
-            "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, the {build} build of \
-             the provider.\nThe baseline is the same work, or a part of it, done with standard \
-             tools on the same machine.\n\n| What | Measured | Baseline | Ratio | Goal | Baseline \
-             method |\n|---|---|---|---|---|---|\n",
+            "Medians of {} runs on {cores} cores {with} SHA extensions, Debian 12 hosts, OpenTofu, \
+             the {build} build of the provider.\nThe baseline is the same work, or a part of it, \
+             done with standard tools on the same machine.\n\n\
+             | What | Measured | Baseline | Ratio | Goal | Baseline method |\n\
+             |---|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
         head + &self.0.iter().map(line).collect::<String>()

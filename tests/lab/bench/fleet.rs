@@ -50,10 +50,13 @@ pub(super) fn measure(
     let variables = place::variables(lab.hosts(), archives);
     let directory = lab.directory().join("fleet");
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
+    let mut of_ten = 0.0;
     for size in SIZES {
         let more = size.clusters - 1;
         let desired = format!("-var=desired={{more_clusters={more},spread_over={HOSTS}}}");
         place.apply(size.plan, &[&desired])?;
+        // The first refresh also closes the journals of the creation.
+        place.plan(size.plan, &[&desired])?;
         let cost = |arguments: &[&str]| {
             let before = children_seconds()?;
             let (seconds, peak) =
@@ -65,6 +68,15 @@ pub(super) fn measure(
         figures.seconds(size.plan, Goal::None, seconds, Some((BASELINE, least_seconds)));
         figures.seconds(size.processor, Goal::None, processor, Some((BASELINE, least_processor)));
         figures.add((size.memory, "MiB", peak), Goal::Limit(64.0), Some((BASELINE, least_peak)));
+        match size.clusters {
+            10 => of_ten = processor,
+            40 => {
+                let what = "Plan of 40 clusters, processor time";
+                let baseline = ("four times that of 10 clusters", 4.0 * of_ten);
+                figures.seconds(what, Goal::Ratio(1.2), processor, Some(baseline));
+            }
+            _ => {}
+        }
     }
     Ok(lab.down()?)
 }

@@ -7,6 +7,7 @@ mod baseline;
 mod ca;
 mod change;
 mod cluster;
+mod dead_host;
 mod delta;
 mod disk;
 mod far;
@@ -15,6 +16,7 @@ mod fleet;
 mod image;
 mod memory;
 mod place;
+mod recovery;
 mod restarts;
 mod restore;
 mod sizes;
@@ -95,10 +97,14 @@ pub enum Part {
     Changes,
     /// What clients notice of rolling restarts.
     Restarts,
+    /// A plan with a dead host, and its replacement.
+    DeadHost,
     /// Plans of 4, 10, 20 and 40 clusters on eight hosts.
     Fleet,
     /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
     Backups,
+    /// A recovery of many small values on new hosts. Needs 24 GB of disk.
+    Recovery,
     /// Backups and restores of one member with 2 and 8 GB. Needs 27 GB of disk, and runs only if it
     /// is named.
     Sizes,
@@ -113,6 +119,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     let directories = [home.path(), Path::new(bucket::LARGE_FILES)];
     if parts.contains(&Part::Backups) {
         disk::require("backups", backup::DISK_GB, &directories)?;
+    }
+    if parts.contains(&Part::Recovery) {
+        disk::require("recovery", recovery::DISK_GB, &directories)?;
     }
     if parts.contains(&Part::Sizes) {
         disk::require("sizes", sizes::DISK_GB, &directories)?;
@@ -146,11 +155,17 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         if parts.contains(&Part::Restarts) {
             restarts::measure(home, &provider, &archives, &mut figures)?;
         }
+        if parts.contains(&Part::DeadHost) {
+            dead_host::measure(home, &provider, &archives, &mut figures)?;
+        }
         if parts.contains(&Part::Fleet) {
             fleet::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Backups) {
             backup::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Recovery) {
+            recovery::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Sizes) {
             sizes::measure(home, &provider, &archives, &mut figures)?;
