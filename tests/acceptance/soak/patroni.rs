@@ -156,7 +156,8 @@ fn with_rbac(name: &str) -> Result<Site, Box<dyn Error>> {
     let mut site = Site::prepared(name, hosts)?.with_helper()?;
     site.environment.push(("TF_VAR_patroni_password", "change-me".into()));
     on(&site, &[1, 2, 3])?;
-    site.write("main.tf", &site.with("http_gateway = true\nadmin_user = \"root\"")?)?;
+    let lines = "version = \"3.7.3\"\nhttp_gateway = true\nadmin_user = \"root\"";
+    site.write("main.tf", &site.with(lines)?)?;
     let resources = code(GUIDE, "### Use RBAC", "terraform")?.concat();
     site.write("patroni.tf", &localize(&resources, &site, &site.hosts()[3..]))?;
     let first = site.apply()?;
