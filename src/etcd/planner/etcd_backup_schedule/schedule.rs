@@ -84,6 +84,14 @@ fn explain(text: &str, error: &Error) -> (String, String) {
                     calendar expression.";
         return (cause, hint.to_owned());
     }
+    let spelling = duration::spelling(text);
+    if !spelling.is_empty() {
+        let hint = format!(
+            "{} Beyond a day, use a calendar expression such as \"weekly\".",
+            spelling.trim()
+        );
+        return (format!("{text:?} is not a valid interval."), hint);
+    }
     let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.");
     match cron::translate(text).as_deref() {
         Some([calendar]) => return (cron, format!("The equivalent is {calendar:?}.")),

@@ -208,6 +208,15 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         None if cluster.is_null() => None,
         None => cluster_handle::identify(cluster, diagnostics),
     };
+    // A first plan does not know the cluster yet.
+    let s3 = config.storage.s3.known();
+    if source.is_none()
+        && s3.is_some_and(|s3| {
+            s3.place.to_value().is_wholly_known() && s3.sse.to_value().is_wholly_known()
+        })
+    {
+        config.storage.bucket(diagnostics);
+    }
     let desired = source.and_then(|of_cluster| {
         let mut problems = Problems::default();
         let desired = Desired::read(config, of_cluster, &mut problems);
@@ -237,6 +246,17 @@ fn record_of(config: &Config) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_bucket_is_checked_while_the_cluster_is_unknown() {
+        let mut s3 = planner::backup::S3Upload::default();
+        (s3.place.bucket, s3.place.region) = ("s3://acme/prod".into(), "eu-central-1".into());
+        let mut config = Config { cluster: Attr::unknown(), ..Config::default() };
+        config.storage.s3 = s3.into();
+        let mut problems = Problems::new();
+        read(&config, &mut problems);
+        assert!(problems.iter().any(|problem| problem.summary == "Invalid bucket"), "{problems:?}");
+    }
 
     #[test]
     fn a_missing_cluster_and_issuer_is_reported_once() {
