@@ -1,6 +1,6 @@
 # Approves a plan only if it has no drift to repair, and updates only harmless arguments of etcd resources.
 #
-#   tofu show -json etcd.plan | jq -r -f policy.jq
+#   tofu show -json etcd.plan > plan.json && jq -r -f policy.jq plan.json
 #
 # Prints the reasons for a review, and then exits with code 5. Use a refreshed plan: a preview has not seen the drift.
 
@@ -31,4 +31,4 @@ def reasons:
         (.change | changed | select(IN($allowed[]) | not) | "\($address): \(.) changes")
     end;
 
-[reasons, (.action_invocations[]? | "\(.address): action")] | if . == [] then "approved" else map(. + "\n") | add | halt_error end
+[(select(.errored) | "the plan has failed"), reasons, (.action_invocations[]? | "\(.address): action")] | if . == [] then "approved" else map(. + "\n") | add | halt_error end
