@@ -84,6 +84,7 @@ enum Command<'a> {
 fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
     match args {
         ["status"] => Ok(Command::Status),
+        [] | ["--help" | "-h" | "help"] | [_, "--help" | "-h"] => Ok(Command::Help),
         ["drain", options @ ..] => parse_wait(options).map(Command::Drain),
         ["hold-drain"] => Ok(Command::HoldDrain),
         ["resume", options @ ..] => parse_wait(options).map(Command::Resume),
@@ -101,7 +102,6 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
         ["serve", nonce] => Ok(Command::Serve(nonce)),
         ["renew", options @ ..] => parse_renewal(options),
         ["--version" | "-V"] => Ok(Command::Version),
-        ["--help" | "-h" | "help"] | [] => Ok(Command::Help),
         [first, ..] => Err(format!("unknown command or wrong number of arguments: {first}")),
     }
 }

@@ -17,6 +17,12 @@ pub fn cluster_of(owner: &str) -> Option<Name> {
     Name::parse(owner.strip_prefix("etcd_cluster/")?).ok()
 }
 
+/// The transient unit that runs while a host is drained.
+pub const DRAIN_UNIT: &str = "etcd-node-drain.service";
+
+/// The command that ends a drain. The helper is not on the `PATH`.
+pub const RESUME_COMMAND: &str = "/opt/etcd-node/current/etcd-node resume";
+
 /// The end of the path of a member's configuration file.
 pub const CONFIGURATION_SUFFIX: &str = "-conf.yaml";
 

@@ -93,6 +93,9 @@ fn instructions(action: &Action, cli: &str) -> Vec<String> {
         Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
         Action::RecoverQuorum => vec![format!("{GUIDES}/when-hosts-die.md#quorum-is-lost")],
         Action::RestoreBackup => vec![format!("{GUIDES}/backup-and-restore.md#5-restore")],
+        Action::Resume(host) => {
+            vec![format!("ssh {host} sudo {}", planner::etcd_cluster::names::RESUME_COMMAND)]
+        }
         Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],
         Action::Inspect { host, command } => vec![format!("ssh {host} sudo {command}")],
         Action::OpenCaPort(port) => {

@@ -50,7 +50,8 @@ fn a_drain_excludes_other_drains_and_applies_and_writes_no_key() -> Outcome {
     expect_refusal(&hosts[1], "etcd-demo-1 is not healthy");
     let refused = site.apply()?;
     assert!(!refused.is_ok() && !is_active("etcd-demo-1"));
-    refused.expect_output("`etcd-node resume` on that host ends it");
+    refused.expect_output("is drained");
+    refused.expect_output("etcd-node resume` on that host ends it");
 
     hosts[0].root_text(&[HELPER, "resume"])?;
     assert!(is_active("etcd-demo-1") && is_active("etcd-single-1"));

@@ -81,7 +81,7 @@ mod soak {
         plan.expect_output("Members will not reach each other");
         let apply = soon(&site)?;
         apply.expect_output("could not wait until nodes 1, 2, 3 are healthy");
-        apply.expect_output("Open TCP port 2380 between all hosts");
+        apply.expect_output("Open TCP ports 2380 and 2379 between all hosts");
         between(&site, "del")?;
         site.apply()?.expect_ok();
         // A host that connects to the others from an address that its certificate does not name.
@@ -154,7 +154,7 @@ mod soak {
         }
         let apply = soon(&site)?;
         apply.expect_output("a firewall rejects the connection");
-        apply.expect_output("Open TCP port 2380 between all hosts");
+        apply.expect_output("Open TCP ports 2380 and 2379 between all hosts");
         for host in site.hosts() {
             host.root_text(&["nft", "delete table inet test"])?;
         }

@@ -43,6 +43,8 @@ pub enum Action {
     RecoverQuorum,
     /// Follow the guide for a restore in place.
     RestoreBackup,
+    /// End the drain of this host.
+    Resume(String),
     /// Check that this host accepts SSH connections.
     CheckSsh(String),
     /// Run a diagnostic command as root.
@@ -114,6 +116,9 @@ fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Actio
         Cause::Node(key) if observed.host(key).is_none() => {
             Some(Action::CheckSsh(desired.nodes.get(key)?.host.clone()))
         }
+        Cause::Drained(key) => Some(Action::Resume(desired.nodes.get(key)?.host.clone())),
+        // An apply would fail on the drain's lock.
+        Cause::Node(key) if ClusterState::new(desired, observed).is_drained(key) => None,
         Cause::BackupSchedule(name, host) => Some(Action::Inspect {
             host: host.clone(),
             command: format!("tail {}", log_file(name)),
@@ -304,6 +309,17 @@ mod tests {
         });
         assert!(findings.starts_with("warning: 10.0.1.13:2379 cannot be reached"), "{findings}");
         assert!(findings.contains("run `ufw allow 2379/tcp` as root"), "{findings}");
+    }
+
+    #[test]
+    fn a_drained_host_is_resumed_and_not_applied() {
+        let findings = diagnosed(|observed| {
+            let running = unit_mut(observed, "2").clone();
+            stop(observed, "2");
+            host_mut(observed, "2").units.insert(names::DRAIN_UNIT.to_owned(), running);
+        });
+        assert!(findings.contains("is drained") && findings.contains("Resume("), "{findings}");
+        assert!(!findings.contains("PlanAndApply"), "{findings}");
     }
 
     #[test]

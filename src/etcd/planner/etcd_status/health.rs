@@ -65,6 +65,8 @@ pub enum Cause {
     HostsUnreachable,
     /// The member or the host of one node.
     Node(NodeKey),
+    /// The host of this node is drained.
+    Drained(NodeKey),
     /// The backup schedule with this name, on this host.
     BackupSchedule(Name, String),
     /// No host can report the backups. Holds the command that lists them, if they are in a bucket.

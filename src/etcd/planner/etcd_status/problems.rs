@@ -54,6 +54,10 @@ fn nodes(state: &ClusterState<'_>) -> Vec<Symptom> {
     let drift = drift_entries(state);
     let mut problems = Vec::new();
     for key in state.nodes() {
+        if state.is_drained(key) {
+            let sentence = format!("{} is drained for maintenance", state.desired.label(key));
+            problems.push(Symptom::new(Health::Warning, Cause::Drained(key.clone()), sentence));
+        }
         let has_drift = drift.iter().any(|entry| entry.node.as_ref() == Some(key));
         let health = if state.port_holder(key).is_some() {
             // Clients of this node reach another database.

@@ -168,7 +168,11 @@ fn describe_loss(view: &View, found: &Backup, is_new: bool) -> String {
         "{} {}{}.",
         writes.unwrap_or_else(|| format!("All writes after {after}")),
         if is_new { "will be missing" } else { "will be lost" },
-        if view.answers.is_backup_moving { ", unless a newer point is saved first" } else { "" }
+        if view.answers.is_backup_moving {
+            ". A point that is saved before the apply is restored instead"
+        } else {
+            ""
+        }
     )
 }
 

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use etcd_client::LeaseGrantOptions;
-use formats::timestamp::rfc3339;
+use formats::{member::RESUME_COMMAND, timestamp::rfc3339};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +96,7 @@ pub(super) async fn run(root: &Root) -> Result<(Outcome, Vec<Lock>), Outcome> {
             format!("warning: cluster {cluster} has no other member, so it is now unavailable")
         }));
     }
-    lines.push("this host is drained until it boots or you run `etcd-node resume`\n".to_owned());
+    lines.push(format!("this host is drained until it boots or you run `{RESUME_COMMAND}`\n"));
     Ok((Outcome::Drained(lines.join("\n")), locks))
 }
 
@@ -109,7 +109,7 @@ struct Locked {
 
 fn lock_all(root: &Root) -> Result<Locked, Failed> {
     let holder = format!(
-        "a drain since {} (`etcd-node resume` on that host ends it)",
+        "a drain since {} (a reboot or `{RESUME_COMMAND}` on that host ends it)",
         rfc3339(clock::now_ms())
     );
     let (mut locks, mut up, mut down) = (Vec::new(), Vec::new(), Vec::new());
@@ -162,8 +162,7 @@ fn refusal(Member { cluster, name, .. }: &Member, why: &Needed) -> Outcome {
              and drain again"
         )),
         Needed::Unhealthy(..) | Needed::Unanswered(_) => Outcome::NotNow(format!(
-            "{reason}. Resume or repair that member, or open its client port to this host. With \
-             --wait, this command retries"
+            "{reason}. Its host may be drained or down, or may block the client port"
         )),
     }
 }

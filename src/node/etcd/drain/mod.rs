@@ -14,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use formats::member::{DRAIN_UNIT as UNIT, RESUME_COMMAND};
 use tokio::time::sleep;
 
 use self::{
@@ -31,8 +32,6 @@ use crate::{
     system::{command, unit},
 };
 
-const UNIT: &str = "etcd-node-drain.service";
-
 /// Where the unit leaves its [`Outcome`] for the command that started it.
 const OUTCOME: &str = "/run/etcd-node/drain.json";
 
@@ -49,6 +48,7 @@ pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
     loop {
         let at = root.clone();
         let outcome = blocking("drain", move || start_attempt(&at)).await.map_err(sentences)?;
+        let may_pass = !matches!(outcome, Outcome::Impossible(_));
         let (reason, limit) = match outcome {
             Outcome::Drained(report) => return Ok(log(&root, "drain", report)),
             Outcome::Impossible(reason) => (reason, Duration::ZERO),
@@ -58,7 +58,9 @@ pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
         };
         if started.elapsed() >= limit {
             log(&root, "drain", format!("refused: {reason}"));
-            return Err(format!("this host was not drained, so do not reboot it: {reason}"));
+            let hint =
+                if wait.is_none() && may_pass { ". To keep trying, add --wait 30m" } else { "" };
+            return Err(format!("this host was not drained, so do not reboot it: {reason}{hint}"));
         }
         if reason != reported {
             let _ = writeln!(io::stderr(), "waiting: {}", reason.replace(char::is_control, " "));
@@ -111,7 +113,7 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
         (Some(outcome), _) => return Ok(outcome),
     };
     let hint =
-        format!("Members may be stopped. Read `journalctl -u {UNIT}`, and run `etcd-node resume`.");
+        format!("Members may be stopped. Read `journalctl -u {UNIT}`, and run `{RESUME_COMMAND}`.");
     Err(Failed::new(Kind::UnitFailed, UNIT, format!("the drain failed: {failure}")).hint(hint))
 }
 

@@ -360,10 +360,7 @@ fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
     Failed::new(
         Kind::CaUnavailable,
         path,
-        format!(
-            "{path} is due for renewal, but renewing it failed at every URL of CA {}: {why}",
-            due.issuer.name
-        ),
+        format!("renewing {path} failed at every URL of CA {}: {why}", due.issuer.name),
     )
     .hint(hint)
 }

@@ -45,6 +45,15 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
         let Some(host) = state.host(key) else {
             continue;
         };
+        if state.is_drained(key) {
+            problems
+                .warning(
+                    Path::NONE,
+                    format!("{what}: {} is drained", node.host),
+                    "An apply that changes the cluster fails until the drain has ended.",
+                )
+                .hint(format!("Reboot that host, or run `sudo {}` there.", names::RESUME_COMMAND));
+        }
         disk_space::warn_if_full(&what, &node.host, host, problems);
         if let Some(etcd) = &host.etcd
             && is_nearly_full(desired, etcd.database_size_bytes)

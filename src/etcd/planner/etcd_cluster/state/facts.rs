@@ -47,6 +47,12 @@ impl<'a> ClusterState<'a> {
         self.unit(key).is_some_and(UnitFact::is_up)
     }
 
+    /// Whether `etcd-node drain` holds the locks on the host of a node.
+    pub(crate) fn is_drained(&self, key: &NodeKey) -> bool {
+        let unit = self.host(key).and_then(|host| host.units.get(formats::member::DRAIN_UNIT));
+        unit.is_some_and(UnitFact::is_up)
+    }
+
     /// The status of each configured member that is reachable.
     pub(crate) fn statuses(&self) -> impl Iterator<Item = &EtcdFact> {
         self.nodes().filter_map(|key| self.member(key))

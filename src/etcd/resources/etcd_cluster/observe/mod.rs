@@ -416,6 +416,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
+            .chain([names::DRAIN_UNIT.to_owned()])
             .chain(revocation_timer(desired))
             .chain(desired.defragmentation_hour.map(|_| defragmentation))
             .collect(),
