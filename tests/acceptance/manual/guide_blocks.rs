@@ -205,7 +205,10 @@ fn completed(block: &str) -> String {
     } else if has(&EtcdProvider::new().schema().block) {
         "provider \"etcd\""
     } else {
-        return format!("{schedule} {{\n  s3 {{\n    bucket = \"acme-etcd\"\n{block}  }}\n}}\n");
+        let region = if block.contains("region") { "" } else { "region = \"eu-central-1\"\n" };
+        return format!(
+            "{schedule} {{\n  s3 {{\n    bucket = \"acme-etcd\"\n{region}{block}  }}\n}}\n"
+        );
     };
     let lines: Vec<&str> = block.lines().collect();
     format!("{header} {{\n  {}\n}}\n", lines.join("\n  "))

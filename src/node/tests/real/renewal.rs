@@ -16,7 +16,7 @@ const PATH: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.crt";
 const ISSUER: &str = "/etc/etcd/issuers/main.json";
 /// The command that the timer runs.
 const RENEW: [&str; 8] = [HELPER, "renew", "--certificate", PATH, "--key", KEY, "--issuer", ISSUER];
-const CA_UNAVAILABLE: &str = "renewing it failed at every URL of CA";
+const CA_UNAVAILABLE: &str = "failed at every URL of CA main";
 
 /// Forces a renewal, checks its exit code and that its output contains `expected`, and returns that
 /// output.
