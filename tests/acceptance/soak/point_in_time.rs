@@ -161,7 +161,7 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
         first(&deltas, "-1-1.delta.age"),
     ];
     let mut copies = Vec::new();
-    for year in ["2020", "2021"] {
+    for (year, at_ms) in [("2020", 1_577_836_800_000_i64), ("2021", 1_609_459_200_000)] {
         for original in &originals {
             let name = original.file_name().and_then(|name| name.to_str()).ok_or("a name")?;
             let name = format!("{year}0101T000000Z{}", &name["20200101T000000Z".len()..]);
@@ -172,6 +172,12 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
             };
             fs::create_dir_all(&folder)?;
             fs::copy(original, folder.join(&name))?;
+            if original == &originals[1] {
+                // A restore refuses a manifest whose time differs from its name.
+                let mut manifest: serde_json::Value = serde_json::from_slice(&fs::read(original)?)?;
+                manifest["taken_ms"] = at_ms.into();
+                fs::write(folder.join(&name), manifest.to_string())?;
+            }
             copies.push(folder.join(name));
         }
     }
