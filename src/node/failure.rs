@@ -36,6 +36,11 @@ impl Failed {
         self
     }
 
+    /// The message followed by the hint, for output that does not pass through the provider.
+    pub(crate) fn with_hint(&self) -> String {
+        format!("{self}. {}", self.0.hint).trim().to_owned()
+    }
+
     /// Attaches the last lines of a command's output or a unit's journal.
     #[must_use]
     pub(crate) fn output(mut self, text: &str) -> Self {

@@ -19,14 +19,10 @@ pub(super) struct Done {
     pub(super) warnings: Vec<String>,
 }
 
-pub(super) fn with_hint(failed: &Failed) -> String {
-    format!("{failed}. {}", failed.0.hint).trim().to_owned()
-}
-
 /// The warning for a local copy that cannot be written.
 pub(super) fn only_in_bucket(failed: &Failed) -> String {
     format!(
         "The local copy was skipped, so the backup is only in the bucket: {}",
-        with_hint(failed)
+        failed.with_hint()
     )
 }

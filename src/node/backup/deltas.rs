@@ -14,7 +14,6 @@ use store::{Bucket, NewDelta};
 use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 
 use super::{
-    attempt::with_hint,
     backlog,
     chain::{self, Head},
     destination::{open, store_failure},
@@ -44,7 +43,7 @@ const LIMIT: Duration = Duration::from_mins(10);
 pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
-    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
     let settings = job
         .deltas
         .ok_or_else(|| format!("backup schedule {name} has no point_in_time_recovery block"))?;
@@ -54,14 +53,14 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         Standing::Failed(failed) => Err(failed),
         Standing::Superseded(marker) => {
             let failed = standing::superseded(&job, &marker);
-            report::superseded(&root, &job, &marker, &with_hint(&failed));
+            report::superseded(&root, &job, &marker, &failed.with_hint());
             Err(failed)
         }
         Standing::Current | Standing::Unconfirmed(_) => {
             Box::pin(attempt(&root, &job, &secrets, settings, is_forced, &mut progress)).await
         }
     };
-    let result = result.map_err(|failed| with_hint(&failed));
+    let result = result.map_err(|failed| failed.with_hint());
     match &result {
         Ok(delta) => {
             progress = Progress {
@@ -79,7 +78,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     }
     let recorded = report::progress(&root, &job, &progress);
     let delta = result?;
-    recorded.map_err(|failed| with_hint(&failed))?;
+    recorded.map_err(|failed| failed.with_hint())?;
     Ok(format!("the recovery point is revision {} at {}\n", delta.to, rfc3339(progress.at_ms)))
 }
 

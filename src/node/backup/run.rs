@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::{
     access,
-    attempt::{BASE, Done, only_in_bucket, with_hint},
+    attempt::{BASE, Done, only_in_bucket},
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
@@ -42,8 +42,8 @@ const WAL_RESERVE_BYTES: u64 = 384 << 20;
 pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
-    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
-    let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
+    let _lock = lock_schedule(&root, &name).await.map_err(|failed| failed.with_hint())?;
     rehearse::clean_up(&root, &name);
     let is_changed = job::is_changed(&root, &job);
     let unconfirmed = match Box::pin(standing::of(&root, &job, &secrets, is_forced)).await {
@@ -74,7 +74,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
             (done.text.clone(), done.is_ours)
         }
         Err(failed) => {
-            let text = with_hint(failed);
+            let text = failed.with_hint();
             report::record(&root, &job, Err(&text));
             (text, true)
         }
@@ -126,7 +126,7 @@ async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str
         let copy = Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true)).await;
         failed = with_local_copy(failed, copy.ok().map(|done| done.place).as_deref());
     }
-    let text = with_hint(&failed);
+    let text = failed.with_hint();
     report::superseded(root, job, marker, &text);
     report::log(root, &job.name, &text);
     text
@@ -156,13 +156,13 @@ async fn rehearse_if_due(
 pub async fn rehearse(name: &str) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
-    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
-    let _lock = lock_schedule(&root, &name).await.map_err(|failed| with_hint(&failed))?;
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
+    let _lock = lock_schedule(&root, &name).await.map_err(|failed| failed.with_hint())?;
     let summary = match Box::pin(standing::of(&root, &job, &secrets, false)).await {
         Standing::Skipped(why) => why,
         Standing::Failed(failed) => format!("the restore test was postponed: {failed}"),
         Standing::Superseded(marker) => {
-            return Err(with_hint(&standing::superseded(&job, &marker)));
+            return Err(standing::superseded(&job, &marker).with_hint());
         }
         Standing::Current | Standing::Unconfirmed(_) => rehearse_now(&root, &job, &secrets).await?,
     };
@@ -175,7 +175,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     let (summary, is_restored) = match result {
         Ok(Outcome::Restored(text)) => (Ok(text), true),
         Ok(Outcome::Postponed(text)) => (Ok(text), false),
-        Err(failed) => (Err(with_hint(&failed)), false),
+        Err(failed) => (Err(failed.with_hint()), false),
     };
     let (Ok(text) | Err(text)) = &summary;
     report::log(root, &job.name, text);
@@ -306,7 +306,7 @@ async fn attempt(
             Box::pin(chain::join(root, configured, bucket, &source, &written.name)).await
     {
         warnings
-            .push(format!("Deltas cannot be applied to the latest backup: {}", with_hint(&failed)));
+            .push(format!("Deltas cannot be applied to the latest backup: {}", failed.with_hint()));
     }
     let place = match &bucket {
         Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),

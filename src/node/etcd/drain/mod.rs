@@ -47,7 +47,9 @@ pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
     let mut reported = String::new();
     loop {
         let at = root.clone();
-        let outcome = blocking("drain", move || start_attempt(&at)).await.map_err(sentences)?;
+        let outcome = blocking("drain", move || start_attempt(&at))
+            .await
+            .map_err(|failed| failed.with_hint())?;
         let may_pass = !matches!(outcome, Outcome::Impossible(_));
         let (reason, limit) = match outcome {
             Outcome::Drained(report) => return Ok(log(&root, "drain", report)),
@@ -123,7 +125,7 @@ pub async fn hold() -> Result<String, String> {
     let root = Root::host();
     let attempted = attempt::run(&root).await;
     let outcome = attempted.as_ref().map_or_else(|refusal| refusal, |(outcome, _locks)| outcome);
-    record::write(&root.at(OUTCOME), outcome).map_err(sentences)?;
+    record::write(&root.at(OUTCOME), outcome).map_err(|failed| failed.with_hint())?;
     // A refusal is a result too, and must not leave a failed unit in the journal.
     UnixDatagram::unbound()
         .and_then(|notifier| notifier.send_to(b"READY=1", socket))
@@ -138,7 +140,8 @@ pub async fn hold() -> Result<String, String> {
 pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
     let root = Root::host();
     let at = root.clone();
-    let members = blocking("resume", move || end_drain(&at)).await.map_err(sentences)?;
+    let members =
+        blocking("resume", move || end_drain(&at)).await.map_err(|failed| failed.with_hint())?;
     let started = Instant::now();
     let mut pending: Vec<_> = members.iter().map(|member| (member, false)).collect();
     loop {
@@ -150,7 +153,7 @@ pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
                 let (at, member) = (root.clone(), member.clone());
                 match blocking("resume", move || member.resume(&at)).await {
                     Ok(()) => is_started = true,
-                    Err(failed) => reason = format!("It was not started: {}", sentences(failed)),
+                    Err(failed) => reason = format!("It was not started: {}", failed.with_hint()),
                 }
             }
             if check_local(&observe::member(&root, query).await).is_err() {
@@ -204,9 +207,4 @@ fn log(root: &Root, call: &str, report: String) -> String {
     let line = audit_log::Line { operator: "local", call, owner: "", subject: "host", outcome };
     audit_log::add(root, &line);
     report
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
-fn sentences(failed: Failed) -> String {
-    format!("{failed}. {}", failed.0.hint).trim().to_owned()
 }

@@ -36,8 +36,7 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
         .read_to_string(&mut csr_pem)
         .map_err(|error| format!("reading the CSR from standard input failed: {error}"))?;
     let root = Root::host();
-    let chain = issue(&root, &cluster, &ca, csr_pem)
-        .map_err(|failed| format!("{failed}. {}", failed.0.hint).trim().to_owned())?;
+    let chain = issue(&root, &cluster, &ca, csr_pem).map_err(|failed| failed.with_hint())?;
     let line = audit_log::Line {
         operator: &std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned()),
         call: "issue",

@@ -131,10 +131,7 @@ async fn renew_or_test(root: &Root, request: &Request) -> Result<String, String>
             let until = rfc3339(renewed.not_after_ms);
             ("updated".to_owned(), Ok(format!("renewed {certificate}, valid until {until}\n")))
         }
-        Err(failed) => {
-            let sentence = format!("{failed}. {}", failed.0.hint);
-            (failed.to_string(), Err(sentence.trim().to_owned()))
-        }
+        Err(failed) => (failed.to_string(), Err(failed.with_hint())),
     };
     let line = audit_log::Line {
         operator: "timer",
