@@ -46,10 +46,11 @@ pub(crate) fn drift_on(
     is_installation: bool,
 ) -> Vec<String> {
     finding::drift(desired, observed, |key, host| {
+        if key != node {
+            return Vec::new();
+        }
         let mut found = findings(desired, observed, key, host);
-        found.retain(|one| {
-            key == node && matches!(one.step, Step::Install { .. }) == is_installation
-        });
+        found.retain(|one| matches!(one.step, Step::Install { .. }) == is_installation);
         found
     })
 }
