@@ -1,4 +1,4 @@
-# Builds both helpers and the provider for every platform on native runners, and smoke-tests each provider there.
+# Builds both helpers and the provider for every platform on native runners, smoke-tests each provider there, and writes the SBOM.
 # The release workflow calls it. Start it by hand to try a release without publishing anything.
 # A tag is built without a cache, so that no other run can influence what is published.
 name: build
@@ -19,11 +19,13 @@ jobs:
     # Pins the C compiler, which a reproducible build depends on.
     container: rust:1.95.0-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - if: github.ref_type != 'tag'
-        uses: Swatinem/rust-cache@v2
+        uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
       - run: cargo lab release helper
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: part-helper-${{ runner.arch }}
           path: target/parts
@@ -39,16 +41,18 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container: rust:1.95.0-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - if: github.ref_type != 'tag'
-        uses: Swatinem/rust-cache@v2
-      - uses: actions/download-artifact@v4
+        uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           pattern: part-helper-*
           merge-multiple: true
           path: target/parts
       - run: cargo lab release provider
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: part-${{ matrix.platform }}
           path: target/parts/terraform-provider-etcd_*
@@ -63,10 +67,12 @@ jobs:
           - { platform: darwin_arm64, runner: macos-15 }
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - if: github.ref_type != 'tag'
-        uses: Swatinem/rust-cache@v2
-      - uses: actions/download-artifact@v4
+        uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           pattern: part-helper-*
           merge-multiple: true
@@ -83,7 +89,7 @@ jobs:
           export RUSTFLAGS="--remap-path-prefix=$HOME/.cargo=/cargo --remap-path-prefix=$PWD=/build"
           cargo build --locked --profile optimised --package terraform-provider-etcd
           cp target/optimised/terraform-provider-etcd "target/parts/terraform-provider-etcd_${version}_$PLATFORM"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: part-${{ matrix.platform }}
           path: target/parts/terraform-provider-etcd_*
@@ -105,16 +111,18 @@ jobs:
           - { tofu: 1.12.6, terraform: 1.15.5 }
     runs-on: ${{ matrix.target.runner }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           name: part-${{ matrix.target.platform }}
           path: part
-      - uses: opentofu/setup-opentofu@v1
+      - uses: opentofu/setup-opentofu@9d84900f3238fab8cd84ce47d658d25dd008be2f # v1.0.8
         with:
           tofu_version: ${{ matrix.clis.tofu }}
           tofu_wrapper: false
-      - uses: hashicorp/setup-terraform@v3
+      - uses: hashicorp/setup-terraform@b9cd54a3c349d3f38e8881555d616ced269862dd # v3.1.2
         with:
           terraform_version: ${{ matrix.clis.terraform }}
           terraform_wrapper: false
@@ -122,3 +130,22 @@ jobs:
         run: |
           chmod +x part/*
           tests/smoke/run part/* tofu terraform
+
+  sbom:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        with:
+          environment-name: sbom
+          create-args: syft=1.44.0
+          init-shell: none
+      - run: rustup toolchain install
+      - run: micromamba run --name sbom .github/sbom.sh
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: sbom
+          path: target/sbom
+          if-no-files-found: error

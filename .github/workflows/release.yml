@@ -12,7 +12,9 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - name: Require a signing key
         env:
           HAS_KEY: ${{ secrets.GPG_PRIVATE_KEY != '' && vars.GPG_FINGERPRINT != '' }}
@@ -29,8 +31,11 @@ jobs:
             exit 1
           fi
 
+  audit:
+    uses: ./.github/workflows/audit.yml
+
   build:
-    needs: check
+    needs: [check, audit]
     uses: ./.github/workflows/build.yml
 
   pack:
@@ -38,8 +43,10 @@ jobs:
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           pattern: part-*
           merge-multiple: true
@@ -53,25 +60,48 @@ jobs:
         run: |
           gpg --batch --import <<<"$GPG_PRIVATE_KEY"
           cargo lab release pack --sign "$GPG_FINGERPRINT"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: dist
           path: target/dist
           if-no-files-found: error
 
-  publish:
+  # A job of its own, so that no build script runs with the permission to sign provenance.
+  attest:
     needs: pack
+    runs-on: ubuntu-24.04
+    permissions:
+      attestations: write
+      contents: read
+      id-token: write
+    steps:
+      # Each artifact gets a directory of its name.
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-path: |
+            dist/*
+            sbom/*
+            part-helper-*/*
+
+  publish:
+    needs: attest
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           name: dist
           path: dist
+      # The SBOM stays out of the checksum file: the Terraform Registry rejects a release that lists other files there.
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: sbom
+          path: sbom
       - env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
-          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag \
+          gh release create "$GITHUB_REF_NAME" dist/* sbom/* --verify-tag \
             --notes "[Changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"

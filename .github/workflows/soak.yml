@@ -19,12 +19,13 @@ jobs:
     timeout-minutes: 300
     steps:
       # Earlier releases are built from their commits.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
+          persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/lab
       - id: verdicts
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: /var/lib/etcd-lab/soak
           key: verdicts-${{ github.sha }}-${{ matrix.number }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -37,12 +38,12 @@ jobs:
       - name: Let the cache read what root built
         run: sudo chown --recursive "$USER" target ~/.cargo /var/lib/etcd-lab/programs
       - if: always()
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: /var/lib/etcd-lab/soak
           key: ${{ steps.verdicts.outputs.cache-primary-key }}
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: verdicts-${{ matrix.number }}
           path: /var/lib/etcd-lab/soak
@@ -53,11 +54,13 @@ jobs:
     if: ${{ !cancelled() }}
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - uses: ./.github/actions/lab
         with:
           cache: "false"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           pattern: verdicts-*
           merge-multiple: true
