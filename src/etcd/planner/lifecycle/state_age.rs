@@ -10,7 +10,7 @@ use crate::observation::{
 /// The generation of a state, and the newest one on the observed hosts.
 #[derive(Clone, Debug)]
 pub struct StateAge {
-    /// Unknown after an import, and in the state of a release without generations.
+    /// Unknown in the state of a release without generations, and after an import by 0.4.0.
     own: Option<u32>,
     newest: Option<Generation>,
 }
@@ -28,10 +28,15 @@ impl StateAge {
         self.newest.as_ref().filter(|newest| self.own.is_some_and(|own| own < newest.number))
     }
 
+    /// The generation of a current state.
+    pub fn current(&self) -> u32 {
+        let newest = self.newest.as_ref().map(|record| record.number);
+        self.own.max(newest).unwrap_or(Generation::FIRST)
+    }
+
     /// The generation after one more apply.
     pub fn next(&self) -> u32 {
-        let newest = self.newest.as_ref().map(|record| record.number);
-        self.own.max(newest).unwrap_or(Generation::FIRST).saturating_add(1)
+        self.current().saturating_add(1)
     }
 
     /// A state that is behind may only catch up with the configuration of the last apply, or revert

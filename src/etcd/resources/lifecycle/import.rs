@@ -8,6 +8,8 @@ use model::{Attr, AttributeName, Model, Problem, Problems, Schema, Value, json};
 use planner::{
     config::{common::Common, issuer_handle::IssuerNode, node::NodeConfig},
     etcd_cluster::Config,
+    lifecycle::state_age::StateAge,
+    observation::observed::Observed,
 };
 use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Import, Outcome};
@@ -121,14 +123,17 @@ async fn find(
         )
         .into());
     }
-    recorded(schema, id, manifest).ok_or_else(|| {
+    let mut state = recorded(schema, id, manifest).ok_or_else(|| {
         Problem::error(
             format!("Cannot import {owner}"),
             "This provider version cannot read the record on its hosts. If a newer version \
              created it, use that version.",
         )
-        .into()
-    })
+    })?;
+    // Without it, a copy of this state could later revert any update.
+    let generation = StateAge::of(id, None, &Observed::of(facts)).current();
+    Config::edit(&mut state, |state| state.common.generation = i64::from(generation).into());
+    Ok(state)
 }
 
 /// An object's state according to its manifest on a host: the user's arguments and the generated
