@@ -57,6 +57,7 @@ trait Connect: Send + Sync {
         patience: Patience,
     ) -> BoxFuture<'a, Result<Node, Error>>;
     fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()>;
+    fn reachability(&self) -> &Reachability;
     fn relay(&self) -> &Relay;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
@@ -146,6 +147,11 @@ impl Pool {
         self.node(target).await
     }
 
+    /// Whether a host has just failed to connect, or has not connected for `limit`.
+    pub fn is_overdue(&self, target: &SshTarget, limit: Duration) -> bool {
+        self.0.reachability().is_overdue(target, limit)
+    }
+
     /// Lets a host fetch a missing helper from another host that this was called for, or offer it
     /// to them on `address`.
     pub fn relay_helper(&self, target: &SshTarget, address: IpAddr) {
@@ -209,6 +215,7 @@ impl Connect for Connections {
                 }
                 (true, false, None) => (target.answering_within(SHORT_TIMEOUT), false),
             };
+            self.reachability.begin(target);
             let connected = self.connect(&limited).await;
             self.reachability.record(
                 target,
@@ -237,6 +244,10 @@ impl Connect for Connections {
     fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()> {
         let slot = self.slot(target);
         Box::pin(async move { slot.lock().await.failed = None })
+    }
+
+    fn reachability(&self) -> &Reachability {
+        &self.reachability
     }
 
     fn relay(&self) -> &Relay {

@@ -61,11 +61,32 @@ struct Failure {
 }
 
 #[derive(Default)]
-pub(crate) struct Reachability(Mutex<HashMap<Route, Failure>>);
+pub(crate) struct Reachability {
+    failures: Mutex<HashMap<Route, Failure>>,
+    /// The start of the first attempt without a result. It is in progress, or was cancelled.
+    pending: Mutex<HashMap<Route, Instant>>,
+}
 
 impl Reachability {
     fn routes(&self) -> MutexGuard<'_, HashMap<Route, Failure>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn pending(&self) -> MutexGuard<'_, HashMap<Route, Instant>> {
+        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        pending.retain(|_, since| since.elapsed() < REMEMBERED);
+        pending
+    }
+
+    /// Records the start of an attempt.
+    pub(crate) fn begin(&self, target: &SshTarget) {
+        self.pending().entry(Route::of(target)).or_insert_with(Instant::now);
+    }
+
+    /// Whether the route has just failed, or has left attempts without a result for `limit`.
+    pub(crate) fn is_overdue(&self, target: &SshTarget, limit: Duration) -> bool {
+        let since = self.pending().get(&Route::of(target)).copied();
+        self.has_failed(target) || since.is_some_and(|since| since.elapsed() >= limit)
     }
 
     /// The failure that answers a call from `requested_at` without an attempt.
@@ -89,7 +110,9 @@ impl Reachability {
 
     /// Records the result of an attempt. Any answer, also a refusal, shows that the route works.
     pub(crate) fn record(&self, target: &SshTarget, error: Option<&Error>, is_full: bool) {
-        let (route, mut routes) = (Route::of(target), self.routes());
+        let route = Route::of(target);
+        self.pending().remove(&route);
+        let mut routes = self.routes();
         let before = routes.remove(&route);
         if let Some(error) = error.filter(|error| error.is_unanswered()) {
             let at = Instant::now();
@@ -133,5 +156,24 @@ mod tests {
         assert_eq!(spared(), [false, false, false, true], "the host may have returned");
         record.record(&target("root"), Some(&timeout("exchanging keys")), true);
         assert_eq!(spared(), [false; 4], "a slow host is alive");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_route_with_cancelled_attempts_is_overdue_until_it_answers_or_a_minute_passes() {
+        let (record, target) = (Reachability::default(), target("root"));
+        let limit = Duration::from_secs(2);
+        for is_answered in [true, false] {
+            record.begin(&target);
+            assert!(!record.is_overdue(&target, limit));
+            tokio::time::advance(limit).await;
+            record.begin(&target);
+            assert!(record.is_overdue(&target, limit));
+            if is_answered {
+                record.record(&target, None, true);
+            } else {
+                tokio::time::advance(REMEMBERED).await;
+            }
+            assert!(!record.is_overdue(&target, limit));
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use formats::name::NodeKey;
-use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
     Client, Node, Patience, SshTarget,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
@@ -176,6 +176,33 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         })
     }
 
+    /// Calls all nodes concurrently. Once a call has succeeded, the others get `grace` to finish. A
+    /// host that has already failed to connect within it is not waited for again.
+    pub async fn call_all<'a, T>(
+        &'a self,
+        grace: Duration,
+        call: impl Fn(&'a NodeKey) -> BoxFuture<'a, Result<T, HostError>>,
+    ) -> Vec<(&'a NodeKey, Result<T, HostError>)> {
+        let mut calls: FuturesUnordered<_> =
+            self.keys().map(|key| call(key).map(move |answer| (key, answer))).collect();
+        let mut awaited: BTreeSet<_> = self.keys().collect();
+        awaited.retain(|key| !self.context.pool.is_overdue(self.target(key), grace));
+        let (mut answers, mut deadline) = (Vec::new(), None);
+        loop {
+            let next = match deadline {
+                None => calls.next().await,
+                Some(_) if awaited.is_empty() => None,
+                Some(deadline) => timeout_at(deadline, calls.next()).await.unwrap_or_default(),
+            };
+            let Some((key, answer)) = next else { return answers };
+            if answer.is_ok() {
+                deadline.get_or_insert_with(|| Instant::now() + grace);
+            }
+            awaited.remove(key);
+            answers.push((key, answer));
+        }
+    }
+
     /// Observes one host.
     pub async fn observe(
         &self,
@@ -206,28 +233,5 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
         let since = failing.entry(key.clone()).or_insert_with(Instant::now);
         if since.elapsed() < patience { kind } else { Retry::Permanent }
-    }
-}
-
-/// Runs queries concurrently, and drops those that finish more than `grace` after the first result
-/// that matters.
-pub async fn join_with_grace<T>(
-    calls: impl Iterator<Item = impl Future<Output = T>>,
-    matters: impl Fn(&T) -> bool,
-    grace: Duration,
-) -> Vec<T> {
-    let mut calls: FuturesUnordered<_> = calls.collect();
-    let (mut answers, mut deadline) = (Vec::new(), None);
-    loop {
-        let next = calls.next();
-        let next = match deadline {
-            None => next.await,
-            Some(deadline) => timeout_at(deadline, next).await.unwrap_or_default(),
-        };
-        let Some(answer) = next else { return answers };
-        if matters(&answer) {
-            deadline.get_or_insert_with(|| Instant::now() + grace);
-        }
-        answers.push(answer);
     }
 }

@@ -9,7 +9,7 @@ use planner::{
     etcd_cluster::{Desired, KEY_MODE, Role, admitted, names, subject},
     name::NodeKey,
 };
-use runtime::{diagnostics::sentence, hosts::join_with_grace};
+use runtime::diagnostics::sentence;
 
 use crate::{
     pki::issuance::{Order, STANDBY_GRACE, of_ca},
@@ -100,8 +100,8 @@ fn consumer(desired: &Desired) -> Consumer {
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
 pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
-    let requests =
-        ca.keys().map(|key| {
+    let answers =
+        ca.call_all(STANDBY_GRACE, |key| {
             let request = EnterConsumerRequest {
                 ca_directory: desired.issuer.directory.clone(),
                 consumer: Some(consumer(desired)),
@@ -110,9 +110,9 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
                 client.enter_consumer(request).await
             })
         });
-    let answers = join_with_grace(requests, Result::is_ok, STANDBY_GRACE).await;
+    let answers = answers.await;
     let mut diagnostics = Problems::new();
-    if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
+    if let Some((_, Err(error))) = answers.iter().max_by_key(|(_, answer)| answer.is_ok()) {
         diagnostics
             .warning(
                 Path::NONE,

@@ -12,7 +12,7 @@ use planner::{
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
-use runtime::{diagnostics::HostError, executor::Ensure, hosts::join_with_grace};
+use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::{
     pki::external::{self, Provisioner},
@@ -186,15 +186,12 @@ pub(crate) async fn sign(
     name: &Name,
     request: SignRequest,
 ) -> Result<SignResponse, HostError> {
-    let requests = ca.keys().map(|key| {
+    let answers = ca.call_all(STANDBY_GRACE, |key| {
         let request = request.clone();
-        let signed = ca.call(key, "Sign", |mut client| async move { client.sign(request).await });
-        async move { (key, signed.await) }
+        ca.call(key, "Sign", |mut client| async move { client.sign(request).await })
     });
     let mut failed = None;
-    for (key, answer) in
-        join_with_grace(requests, |(_, answer)| answer.is_ok(), STANDBY_GRACE).await
-    {
+    for (key, answer) in answers.await {
         match answer {
             Ok(signed) => return Ok(signed),
             // A standby's refusal must not hide the active node's error.
