@@ -4,7 +4,6 @@ use futures::future::try_join_all;
 use host::proto::{DownloadSnapshotRequest, ReplayDeltasResponse, ReplayHeader, StageHeader};
 use planner::{
     etcd_cluster::{self as cluster, Restoration, names},
-    host::item::Item,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, progress::Progress};
@@ -36,7 +35,7 @@ impl ClusterWork<'_> {
                     return Ok(replayed);
                 }
                 // The failed replay has discarded the snapshot.
-                Box::pin(self.stage(key, backup, rules)).await?;
+                Box::pin(self.stage(key, backup, rules, true)).await?;
             }
             self.replay_on(key, backup, &[]).await
         });
@@ -55,11 +54,7 @@ impl ClusterWork<'_> {
         } else {
             return Ok(());
         };
-        for key in nodes {
-            let snapshot = Restoration::new(self.desired, key, &backup.name).snapshot;
-            self.ensure(key, vec![Item::Absent(snapshot)]).await?;
-        }
-        Err(error)
+        Err(self.discard(nodes, backup, error).await)
     }
 
     async fn replay_on(

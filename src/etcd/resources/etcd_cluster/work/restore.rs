@@ -1,6 +1,6 @@
 //! Restores the members' data from a backup.
 
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use host::proto::{
     ControlUnitRequest, RestoreDataRequest, StageHeader, StageSnapshotResponse,
     control_unit_request::Verb,
@@ -41,11 +41,21 @@ impl ClusterWork<'_> {
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
-        let downloaded =
-            try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
-        Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
         let prepared: Vec<&NodeKey> =
             nodes.iter().filter(|key| stops && self.can_prepare(key)).collect();
+        // Each host verifies the manifest's checksum, so one etcdutl can inspect the database for
+        // all. It also runs wherever its first run would otherwise come after the stop.
+        let inspects = |key| {
+            nodes.first() == Some(key)
+                || backup.sha256().is_empty()
+                || (stops && !prepared.contains(&key))
+        };
+        let staging = nodes.iter().map(|key| self.stage(key, &backup, &rules, inspects(key)));
+        let downloaded = match try_join_all(staging).await {
+            Ok(downloaded) => downloaded,
+            Err(error) => return Err(self.discard(nodes, &backup, error).await),
+        };
+        Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
         let prepare = async |key| {
             let request =
                 RestoreDataRequest { prepares: true, ..self.data_request(key, &in_progress) };
@@ -75,6 +85,26 @@ impl ClusterWork<'_> {
         )
         .await?;
         Ok(Ensure::Updated)
+    }
+
+    /// Deletes the snapshots after `error`, and returns it. Any that remain are in the hosts'
+    /// ledgers, and are deleted by the next restore or with the cluster.
+    pub(super) async fn discard(
+        &self,
+        nodes: &[NodeKey],
+        backup: &Backup,
+        error: HostError,
+    ) -> HostError {
+        let discard = |key| {
+            let snapshot = Restoration::new(self.desired, key, &backup.name).snapshot;
+            self.ensure(key, vec![Item::Absent(format!("{snapshot}.part")), Item::Absent(snapshot)])
+        };
+        let reachable =
+            nodes.iter().filter(|key| !error.is_unreachable() || error.key() != Some(key));
+        for failure in join_all(reachable.map(discard)).await.into_iter().filter_map(Result::err) {
+            tracing::warn!(error = failure.line(), "a snapshot was not deleted");
+        }
+        error
     }
 
     /// Whether the member's directories exist, and the user of the restored member can write to
@@ -145,12 +175,14 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// Returns whether the host has downloaded the snapshot by itself.
+    /// Returns whether the host has downloaded the snapshot by itself. With `inspects`, etcdutl
+    /// also reads the whole database there.
     pub(super) async fn stage(
         &self,
         key: &NodeKey,
         backup: &Backup,
         rules: &str,
+        inspects: bool,
     ) -> Result<bool, HostError> {
         if self.gets_another_user(key) {
             self.ensure(key, vec![cluster::user(self.desired)]).await?;
@@ -159,8 +191,8 @@ impl ClusterWork<'_> {
         let header = StageHeader {
             owner: self.owner(),
             id: self.desired.id.clone(),
-            path: restoration.snapshot.clone(),
-            binary: restoration.binary,
+            path: restoration.snapshot,
+            binary: if inspects { restoration.binary } else { String::new() },
             rules: rules.to_owned(),
             sha256: backup.sha256(),
             user: self.desired.user.clone(),
@@ -174,11 +206,7 @@ impl ClusterWork<'_> {
         // A plain file has no manifest, so the plan could not check its version.
         let refusal = cluster::too_new(self.desired, &staged.storage_version)
             .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
-        let Some(refusal) = refusal else {
-            return Ok(is_downloaded);
-        };
-        self.ensure(key, vec![Item::Absent(restoration.snapshot)]).await?;
-        Err(refusal.into())
+        refusal.map_or(Ok(is_downloaded), |refusal| Err(refusal.into()))
     }
 
     /// Decrypts the backup on the controller, and sends the snapshot to a host.
