@@ -16,9 +16,6 @@ use crate::{
     system::unit,
 };
 
-/// The time that systemd may take to accept or finish a job.
-const JOB_TIMEOUT: Duration = Duration::from_mins(2);
-
 #[derive(Clone)]
 pub(super) struct Member {
     pub(super) cluster: Name,
@@ -85,11 +82,11 @@ impl Member {
 
     pub(super) fn stop(&self, version: &str) -> Result<(), Failed> {
         let limits_drain = member::survives_a_crash(version);
-        unit::interrupt(&self.unit(), Verb::Stop, limits_drain, JOB_TIMEOUT).map(drop)
+        unit::interrupt(&self.unit(), Verb::Stop, limits_drain, unit::DEFAULT_TIMEOUT).map(drop)
     }
 
     pub(super) fn start(&self) -> Result<(), Failed> {
-        unit::apply_verb(&self.unit(), Verb::Start, true, JOB_TIMEOUT).map(drop)
+        unit::apply_verb(&self.unit(), Verb::Start, true, unit::DEFAULT_TIMEOUT).map(drop)
     }
 
     /// Starts the member as a boot would: not if an apply or an operator has disabled it. Fails

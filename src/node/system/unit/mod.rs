@@ -33,7 +33,7 @@ pub(crate) use facts::{facts, properties};
 pub(crate) use stop::end_member;
 
 /// The default timeout of a job. Members have 90 s to stop.
-const DEFAULT_TIMEOUT: Duration = Duration::from_mins(2);
+pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Applies a verb to one of the owner's units.
 pub(crate) fn control(
