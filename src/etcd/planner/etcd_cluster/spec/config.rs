@@ -52,9 +52,9 @@ pub struct Config {
     pub certificate_revocation: Attr<bool>,
     /// Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those
     /// with any certificate from its CA, including those of other clusters; or `password`, [anyone
-    /// who logs in](../guides/authentication.md#password-only-clients). It replaces
-    /// `verify_client_name` and `password_only_clients`. Changing it triggers a rolling restart.
-    /// Default: `cluster`.
+    /// who logs in](../guides/authentication.md#password-only-clients). Prefer it to
+    /// `verify_client_name` and `password_only_clients`, which select the same modes. Changing it
+    /// triggers a rolling restart. Default: `cluster`.
     #[tf(optional)]
     pub client_admission: Attr<String>,
     /// For a CA with [name constraints](../guides/own-ca.md#name-constraints): the domain that is
@@ -175,8 +175,8 @@ pub struct Config {
     pub admin_user: Attr<String>,
     /// System user that the members run as. It is created if it does not exist. Any process of this
     /// user can read the cluster's keys and data, so do not use it for anything else. Changing it
-    /// triggers a rolling restart. Default: `etcd-<name>`, shortened to 32 characters. Clusters
-    /// created by older provider versions keep the shared user `etcd`.
+    /// triggers a rolling restart. Default: `etcd-<name>`, shortened to 32 characters. A cluster
+    /// that already runs as the shared user `etcd` keeps it.
     #[tf(optional, computed)]
     pub user: Attr<String>,
     /// SHA-256 checksums of the etcd release archives by architecture (`amd64`, `arm64`), for a
@@ -221,8 +221,8 @@ pub struct Config {
     pub final_snapshot: Attr<FinalSnapshot>,
     /// Label that ties certificates to this instance of the cluster. A client certificate must have
     /// the DNS name `<certificate_scope>.<name>.client.etcd.internal`, so clients of an earlier
-    /// cluster with the same name are rejected. It is `null` for clusters created by older provider
-    /// versions, which require `<name>.client.etcd.internal`.
+    /// cluster with the same name are rejected. It is `null` for a cluster that was created
+    /// without one, which requires `<name>.client.etcd.internal`.
     #[tf(computed)]
     pub certificate_scope: Attr<String>,
     /// The backup from which the cluster was last restored, or `null` if it was never restored.
