@@ -97,10 +97,8 @@ fn context() -> String {
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 11] = [
-    "mock_provider",
+const ELSEWHERE: [&str; 9] = [
     "proxmox_",
-    "tls_private_key",
     "module",
     "list \"",
     "provider_installation",
