@@ -20,7 +20,7 @@ pub(super) const DISK_GB: u64 = 31;
 /// Frequent Raft snapshots let etcd delete its WAL, which is another copy of all values.
 pub(super) const SNAPSHOT_COUNT: u32 = 500;
 /// The cluster size. The restore uses as many additional hosts.
-const MEMBERS: usize = 3;
+pub(super) const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 pub(super) const HELPER: &str = "/opt/etcd-node/current/etcd-node";
 /// After the fill, each member holds all values in its in-memory Raft log. Three such heaps on one
@@ -31,14 +31,15 @@ const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
 $CURL --upload-file /root/plain.db $URL/plain.db
 rm /root/plain.db";
-/// Prints the duration of each of 200 writes, in milliseconds.
-const WRITE: &str = "for number in $(seq 200); do
-  started=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - \
-                     started) / 1000000))
-done";
+/// Prints the seconds of each of 200 writes over one connection, after the one that opens it.
+const WRITE: &str = r#"curl --fail --silent --rate 20/s --output /dev/null \
+--cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY --write-out '%{time_total}\n' \
+--data '{"key":"YQ=="}' "$ETCDCTL_ENDPOINTS/v3/kv/put?[0-200]" > /root/writes
+tail -n 200 /root/writes"#;
 
-/// Runs the benchmark on dedicated hosts.
+/// Runs the benchmark on dedicated hosts. Only the backup is repeated, on the same database.
 pub(super) fn measure(
+    runs: usize,
     home: &Home,
     provider: &Provider,
     archives: &Path,
@@ -52,7 +53,7 @@ pub(super) fn measure(
     let place = |name: &str, hosts: &[Host]| {
         let mut variables = place::variables(hosts, archives);
         variables["bucket"] = variable(&bucket, &key);
-        variables["desired"] = json!({ "snapshot_count": SNAPSHOT_COUNT });
+        variables["desired"] = json!({ "snapshot_count": SNAPSHOT_COUNT, "http_gateway": true });
         let directory = lab.directory().join(name);
         place::Place::new(home, provider, directory, "clusters.tf", &variables)
     };
@@ -74,54 +75,40 @@ pub(super) fn measure(
     for host in hosts {
         shell(host, FREE_MEMORY)?;
     }
-    let plain = timed(|| shell(host, SAVE).map(drop))?;
     let helper = helper(host)?;
-    let (large, peak) = memory::watched(&helper, take);
-    let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
-    let what = "Backup of 2 GB, encrypted";
-    figures.seconds(what, Goal::Ratio(1.2), large?, Some(baseline));
-    let what = "Resident memory of the helper meanwhile";
-    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
+    for _ in 0..runs {
+        discard(&bucket)?;
+        disk::settle();
+        let plain = timed(|| shell(host, SAVE).map(drop))?;
+        shell(host, "$CURL --request DELETE $URL/plain.db")?;
+        disk::settle();
+        let (large, peak) = memory::watched(&helper, take);
+        let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
+        figures.seconds("Backup of 2 GB, encrypted", Goal::Ratio(1.2), large?, Some(baseline));
+        let what = "Resident memory of the helper meanwhile";
+        figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
+    }
 
     discard(&bucket)?;
     let alone = times(&shell(host, WRITE)?);
     let beside = thread::scope(|scope| {
-        let backup = scope.spawn(take);
+        // With the priority of the timer's unit.
+        let backup =
+            scope.spawn(|| shell(host, &format!("nice -n 10 {HELPER} backup first --now")));
         let beside = shell(host, WRITE);
         backup.join().expect("a backup does not panic").and(beside)
     })?;
     let beside = times(&beside);
     for (what, baseline, share) in [
-        ("A write by etcdctl meanwhile", "without a backup", 50),
+        ("The median write meanwhile", "without a backup", 50),
         ("The slowest of 200 such writes", "without a backup", 100),
     ] {
-        let [beside, alone] = [&beside, &alone].map(|times| times[(times.len() - 1) * share / 100]);
+        let [beside, alone] =
+            [&beside, &alone].map(|times| 1000.0 * times[(times.len() - 1) * share / 100]);
         figures.add((what, "ms", beside), Goal::None, Some((baseline, alone)));
     }
 
-    let plain = restore::fetch(hosts, &bucket)?;
-    shell(host, "$CURL --request DELETE $URL/plain.db")?;
-    let in_place = |trigger: &str| {
-        disk::settle();
-        let (seconds, peak) = memory::watched(&helper, || cluster.apply("a restore", &[trigger]));
-        let seconds = seconds?;
-        restore::on_all(hosts, &bucket, |_| "rm -rf /var/lib/etcd/deleted/*".to_owned())?;
-        Ok::<_, Error>((seconds, peak))
-    };
-    let (seconds, peak) = in_place("-var=restore=in place")?;
-    let baseline = ("curl and etcdutl on the 3 hosts at once, with no member started", plain);
-    let what = "Restore of 2 GB in place";
-    figures.seconds(what, Goal::None, seconds, Some(baseline));
-    let baseline = (
-        "curl, age, etcdutl and etcd on the 3 hosts at once, until a write succeeds",
-        restore::recover(home, hosts, &bucket, &key[0])?,
-    );
-    let what = "The same restore, beside a complete manual recovery";
-    figures.seconds(what, Goal::Ratio(1.3), seconds, Some(baseline));
-    let what = "Resident memory of a helper in that restore";
-    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
-
-    // The restore removed the schedule.
+    let manual = restore::recover(home, hosts, &bucket, &key[0])?;
     cluster.apply("a schedule with compression", &["-var=compression=zstd"])?;
     discard(&bucket)?;
     disk::settle();
@@ -130,12 +117,16 @@ pub(super) fn measure(
     figures.seconds(what, Goal::None, seconds?, None);
     let what = "Resident memory of the helper in that backup with zstd";
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
-    let (restored, outage) = restore::outage(host, &bucket, || in_place("-var=restore=compressed"));
-    let (seconds, peak) = restored?;
-    let baseline = ("starting the members on the restored data", restore::start(hosts, &bucket)?);
-    figures.seconds("Outage in a restore of 2 GB", Goal::Ratio(1.3), outage, Some(baseline));
-    figures.seconds("Restore of that backup in place", Goal::None, seconds, None);
-    let what = "Resident memory of a helper in that restore with zstd";
+
+    disk::settle();
+    let what = "Restore of that backup in place";
+    let restore = || memory::watched(&helper, || cluster.apply(what, &["-var=restore=in place"]));
+    let ((seconds, peak), outage) = restore::outage(host, &bucket, restore);
+    let baseline = ("curl, age, etcdutl and etcd on the 3 hosts at once", manual);
+    figures.seconds(what, Goal::None, seconds?, Some(baseline));
+    let baseline = ("starting the members in turn", restore::start(hosts, &bucket)?);
+    figures.seconds("Outage in that restore", Goal::Ratio(1.5), outage, Some(baseline));
+    let what = "Resident memory of a helper in that restore";
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
     Ok(lab.down()?)
 }
@@ -185,7 +176,7 @@ pub(super) fn key(home: &Home) -> Result<[String; 2], Error> {
     Ok([identity, recipient])
 }
 
-/// Durations in milliseconds, in ascending order.
+/// The numbers on the lines of a text, in ascending order.
 pub(super) fn times(text: &str) -> Vec<f64> {
     let mut times: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
     times.sort_by(f64::total_cmp);

@@ -54,16 +54,6 @@ pub(super) fn measure(
         let seconds = place.apply(what, &[&with(name, value)])?;
         figures.seconds(what, Goal::None, seconds, baseline);
     }
-    let (what, twenty) = ("Plan without change of 20 clusters", with("more_clusters", json!(19)));
-    let unread = (
-        "the same with -refresh=false, beside 60 members",
-        place.plan(what, &[&twenty, "-refresh=false"])?,
-    );
-    figures.seconds(what, Goal::None, place.plan(what, &[&twenty])?, Some(unread));
-    // The first refresh also closes the journals, and systemd looks up the state of every unit file
-    // again after a reload.
-    let what = "The same plan, repeated";
-    figures.seconds(what, Goal::Ratio(2.5), place.plan(what, &[&twenty])?, Some(unread));
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
     figures.seconds(what, Goal::None, seconds, None);

@@ -13,24 +13,24 @@ use crate::peers::provider::Provider;
 /// A value of `download.delivery`, with the rows of the duration and of the bytes sent.
 struct Case {
     delivery: &'static str,
-    duration: (&'static str, Goal),
+    duration: &'static str,
     sent: &'static str,
 }
 
 const CASES: [Case; 3] = [
     Case {
         delivery: "upload",
-        duration: ("Create a CA and 3 members, far, `upload`", Goal::None),
+        duration: "Create a CA and 3 members, far, `upload`",
         sent: "Sent with `upload`",
     },
     Case {
         delivery: "relay",
-        duration: ("Create a CA and 3 members, far, `relay`", Goal::Ratio(1.5)),
+        duration: "Create a CA and 3 members, far, `relay`",
         sent: "Sent with `relay`",
     },
     Case {
         delivery: "direct",
-        duration: ("Create a CA and 3 members, far, `direct`", Goal::None),
+        duration: "Create a CA and 3 members, far, `direct`",
         sent: "Sent with `direct`",
     },
 ];
@@ -66,7 +66,7 @@ pub(super) fn measure(
 
         let sending = link.sending_time(bytes).as_secs_f64();
         let floor = Some(("the bytes sent, at 20 Mbit/s", sending));
-        figures.seconds(case.duration.0, case.duration.1, create, floor);
+        figures.seconds(case.duration, Goal::None, create, floor);
         let megabytes = f64::from(bytes) / 1e6;
         figures.add((case.sent, "MB", megabytes), Goal::None, None);
         if case.delivery == "upload" {

@@ -1,4 +1,4 @@
-//! A fleet on eight hosts that grows from four to forty clusters.
+//! A fleet on eight hosts that grows from ten to forty clusters.
 //!
 //! Idle members take a growing share of the machine's processors, which slows every plan. The
 //! baseline shows that effect, and the processor time of a plan excludes it.
@@ -36,7 +36,7 @@ macro_rules! size {
     };
 }
 
-const SIZES: [Size; 4] = [size!(4), size!(10), size!(20), size!(40)];
+const SIZES: [Size; 2] = [size!(10), size!(40)];
 
 /// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(

@@ -99,7 +99,7 @@ pub enum Part {
     Restarts,
     /// A plan with a dead host, and its replacement.
     DeadHost,
-    /// Plans of 4, 10, 20 and 40 clusters on eight hosts.
+    /// Plans of 10 and 40 clusters on eight hosts.
     Fleet,
     /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
     Backups,
@@ -161,12 +161,6 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         if parts.contains(&Part::Fleet) {
             fleet::measure(home, &provider, &archives, &mut figures)?;
         }
-        if parts.contains(&Part::Backups) {
-            backup::measure(home, &provider, &archives, &mut figures)?;
-        }
-        if parts.contains(&Part::Recovery) {
-            recovery::measure(home, &provider, &archives, &mut figures)?;
-        }
         if parts.contains(&Part::Sizes) {
             sizes::measure(home, &provider, &archives, &mut figures)?;
         }
@@ -176,6 +170,12 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         if parts.contains(&Part::Images) {
             image::measure(home, &provider, &mut figures)?;
         }
+    }
+    if parts.contains(&Part::Backups) {
+        backup::measure(runs, home, &provider, &archives, &mut figures)?;
+    }
+    if parts.contains(&Part::Recovery) {
+        recovery::measure(runs, home, &provider, &archives, &mut figures)?;
     }
     Ok(figures)
 }

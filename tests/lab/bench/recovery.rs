@@ -4,7 +4,11 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::{Error, Figures, Goal, backup, baseline, disk, place, restore};
+use super::{
+    Error, Figures, Goal,
+    backup::{self, MEMBERS},
+    baseline, disk, place, restore,
+};
 use crate::{
     bucket::Bucket,
     containers::{bridge::Family, host::Host},
@@ -20,13 +24,15 @@ const FILL: &str = r"export VALUE=$(base64 -w0 /dev/urandom | head -c 4000)
 seq 5000 | xargs -P 4 -I% sh -c '{ echo; for key in $(seq 100); do echo put /registry/%/$key $VALUE
 done; echo; echo; } | etcdctl --command-timeout=60s txn > /dev/null'";
 
+/// Filling the database takes longer than a run, so all runs share one backup.
 pub(super) fn measure(
+    runs: usize,
     home: &Home,
     provider: &Provider,
     archives: &Path,
     figures: &mut Figures,
 ) -> Result<(), Error> {
-    let lab = place::lab(home, 4)?;
+    let lab = place::lab(home, 1 + MEMBERS * runs)?;
     let network = lab.network().expect("hosts of a lab have a network");
     let bucket = Bucket::start_for_large_objects(network.gateway(Family::V4))?;
     let (source, hosts) = lab.hosts().split_at(1);
@@ -41,16 +47,27 @@ pub(super) fn measure(
     backup::shell(&source[0], &bucket, FILL)?;
     backup::discard(&bucket)?;
     backup::take(&source[0])?;
-    backup::shell(&source[0], &bucket, "systemctl stop etcd-first-1; rm -r /var/lib/etcd/*")?;
-    source[0].kill()?;
+    let erase = |host: &Host| {
+        backup::shell(
+            host,
+            &bucket,
+            "systemctl stop 'etcd-first-?.service'; rm -r /var/lib/etcd/*",
+        )?;
+        Ok::<_, Error>(host.kill()?)
+    };
+    erase(&source[0])?;
 
-    let manual =
-        baseline::copy(hosts, archives)? + restore::recover(home, hosts, &bucket, &key[0])?;
-    let recovery = place("recovered", hosts)?;
-    disk::settle();
-    let what = "Recover 2 GB of 4 kB values on new hosts";
-    let seconds = recovery.apply(what, &["-var=restore=new hosts"])?;
-    let baseline = ("scp and tar of the archives, then curl, age, etcdutl and etcd", manual);
-    figures.seconds(what, Goal::Ratio(1.3), seconds, Some(baseline));
+    for (run, hosts) in hosts.chunks(MEMBERS).enumerate() {
+        disk::settle();
+        let manual =
+            baseline::copy(hosts, archives)? + restore::recover(home, hosts, &bucket, &key[0])?;
+        let recovery = place(&format!("recovered-{run}"), hosts)?;
+        disk::settle();
+        let what = "Recover 2 GB of 4 kB values on new hosts";
+        let seconds = recovery.apply(what, &["-var=restore=new hosts"])?;
+        let baseline = ("scp and tar of the archives, then curl, age, etcdutl and etcd", manual);
+        figures.seconds(what, Goal::Ratio(1.3), seconds, Some(baseline));
+        hosts.iter().try_for_each(erase)?;
+    }
     Ok(lab.down()?)
 }

@@ -12,10 +12,6 @@ use crate::containers::host::Host;
 use crate::home::Home;
 use crate::peers::program::Program;
 
-/// Turns an unencrypted snapshot into a data directory.
-const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db
-etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
-rm -r /root/plain.db /root/restored";
 /// Turns the encrypted backup into a member that accepts a write. It runs on other ports than the
 /// cluster.
 const RECOVER: &str = "$CURL $URL/first/$OBJECT | /root/age --decrypt --identity /root/identity > \
@@ -34,14 +30,12 @@ for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached 
                        && exit; done
 journalctl --unit=baseline --lines=20 >&2; exit 1";
 const PROBE: &str = "etcdctl --command-timeout=1s put probe reached > /dev/null 2>&1";
+/// Waits until the member on `$ADDRESS` has loaded its database, and serves its peers.
+const AWAIT_PEER_PORT: &str = "cd /etc/etcd/ssl; for attempt in $(seq 1000); do
+curl -fsk --http1.1 --cert *-peer.crt --key *-peer.key https://$ADDRESS:2380/version \
+&& exit; sleep 0.1; done; exit 1";
 /// Removes what [`RECOVER`] leaves. A graceful stop would wait for a transfer of leadership.
 const CLEAN_UP: &str = "systemctl kill --signal=KILL baseline; rm -r /root/restored";
-
-/// Seconds of downloading the object `plain.db` and restoring it, which no restore can go below.
-pub(super) fn fetch(hosts: &[Host], bucket: &Bucket) -> Result<f64, Error> {
-    disk::settle();
-    timed(|| on_all(hosts, bucket, |_| FETCH.to_owned()))
-}
 
 /// Seconds from the only backup in the bucket to a new cluster that accepts writes.
 pub(super) fn recover(
@@ -95,16 +89,19 @@ pub(super) fn outage<T>(host: &Host, bucket: &Bucket, work: impl FnOnce() -> T) 
     })
 }
 
-/// Seconds from starting the stopped members until a write succeeds, which no outage can go below.
+/// Seconds from starting the stopped members until a write succeeds. They start in turn, because
+/// members that start together wait for each other's hashes.
 pub(super) fn start(hosts: &[Host], bucket: &Bucket) -> Result<f64, Error> {
-    let control = |verb: &str| {
-        on_all(hosts, bucket, |_| {
-            format!("cd /etc/systemd/system; systemctl {verb} etcd-first-?.service")
-        })
-    };
-    control("stop")?;
+    let control = |verb| format!("cd /etc/systemd/system; systemctl {verb} etcd-first-?.service");
+    on_all(hosts, bucket, |_| control("stop"))?;
     timed(|| {
-        control("start --no-block")?;
+        for (index, host) in hosts.iter().enumerate() {
+            backup::shell(host, bucket, &control("start --no-block"))?;
+            if index + 1 < hosts.len() {
+                let wait = format!("ADDRESS={}\n{AWAIT_PEER_PORT}", host.address());
+                backup::shell(host, bucket, &wait)?;
+            }
+        }
         on_all(&hosts[..1], bucket, |_| {
             format!("for attempt in $(seq 300); do {PROBE} && exit; done; exit 1")
         })
