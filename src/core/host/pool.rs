@@ -192,6 +192,7 @@ impl Connect for Connections {
             }
             if let Some(node) = &state.node {
                 if node.is_alive().await {
+                    self.reachability.record(target, None, false);
                     return Ok(node.clone());
                 }
                 info!("the connection to {} is dead; reconnecting", target.host);

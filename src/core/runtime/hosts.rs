@@ -186,7 +186,6 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         let mut calls: FuturesUnordered<_> =
             self.keys().map(|key| call(key).map(move |answer| (key, answer))).collect();
         let mut awaited: BTreeSet<_> = self.keys().collect();
-        awaited.retain(|key| !self.context.pool.is_overdue(self.target(key), grace));
         let (mut answers, mut deadline) = (Vec::new(), None);
         loop {
             let next = match deadline {
@@ -195,8 +194,9 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 Some(deadline) => timeout_at(deadline, calls.next()).await.unwrap_or_default(),
             };
             let Some((key, answer)) = next else { return answers };
-            if answer.is_ok() {
-                deadline.get_or_insert_with(|| Instant::now() + grace);
+            if answer.is_ok() && deadline.is_none() {
+                deadline = Some(Instant::now() + grace);
+                awaited.retain(|key| !self.context.pool.is_overdue(self.target(key), grace));
             }
             awaited.remove(key);
             answers.push((key, answer));
