@@ -203,6 +203,9 @@ impl ClusterWork<'_> {
             Some(staged) => (staged, true),
             None => (self.stream(key, backup, header).await?, false),
         };
+        if !inspects {
+            return Ok(is_downloaded);
+        }
         // A plain file has no manifest, so the plan could not check its version.
         let refusal = cluster::too_new(self.desired, &staged.storage_version)
             .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
