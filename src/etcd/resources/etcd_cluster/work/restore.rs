@@ -18,6 +18,11 @@ use crate::{
     restore::{self, Backup},
 };
 
+/// Deletes a staged snapshot, and what an unfinished download of it has left.
+fn without_snapshot(path: String) -> Vec<Item> {
+    vec![Item::Absent(format!("{path}.part")), Item::Absent(path)]
+}
+
 impl ClusterWork<'_> {
     /// Nothing is stopped before every host has built its new data.
     pub(super) async fn restore(
@@ -97,7 +102,7 @@ impl ClusterWork<'_> {
     ) -> HostError {
         let discard = |key| {
             let snapshot = Restoration::new(self.desired, key, &backup.name).snapshot;
-            self.ensure(key, vec![Item::Absent(format!("{snapshot}.part")), Item::Absent(snapshot)])
+            self.ensure(key, without_snapshot(snapshot))
         };
         let reachable =
             nodes.iter().filter(|key| !error.is_unreachable() || error.key() != Some(key));
@@ -273,15 +278,9 @@ impl ClusterWork<'_> {
         if replaces {
             self.mark(key, in_progress, true).await?;
         }
-        self.ensure(
-            key,
-            vec![
-                Item::Absent(format!("{snapshot}.part")),
-                Item::Absent(snapshot),
-                cluster::kept_rules(self.desired, key, None),
-            ],
-        )
-        .await?;
+        let mut items = without_snapshot(snapshot);
+        items.push(cluster::kept_rules(self.desired, key, None));
+        self.ensure(key, items).await?;
         Ok(())
     }
 }
