@@ -11,6 +11,7 @@ use tests::{
 };
 
 use super::{TAKE, filled, found, point_in_time::Scene};
+use crate::operations::nodes::registered_hosts;
 
 const GUIDE: &str = "docs/guides/when-hosts-die.md";
 const ELAPSE: &str = "systemctl start etcd-backup-demo.service";
@@ -169,6 +170,7 @@ fn a_recovery_supersedes_the_lost_cluster_and_a_drill_does_not() -> Outcome {
     hosts[1].kill()?;
     site.apply()?.expect_ok();
     assert_eq!(site.state("etcd_cluster.demo")?["incarnation"], 2);
+    assert_eq!(registered_hosts(site)?, [3]);
     member(2).etcdctl(&["put", "color", "blue"])?;
     hosts[2].root_text(&TAKE)?;
 

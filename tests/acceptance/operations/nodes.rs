@@ -1,6 +1,6 @@
 //! Members are added and removed while clients write.
 
-use std::fs;
+use std::{error::Error, fs};
 
 use lab::{HostSpec, Release};
 use serde_json::json;
@@ -21,10 +21,22 @@ pub(crate) fn on(site: &Site, hosts: &[usize]) -> Outcome {
 }
 
 /// How many members vote.
-fn voters(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
+fn voters(site: &Site) -> Result<usize, Box<dyn Error>> {
     let list = site.member(1).etcdctl(&["member", "list"])?;
     let voters = list.lines().filter(|line| line.contains("started") && line.ends_with("false"));
     Ok(voters.count())
+}
+
+/// The hosts that the CA's registry has for the cluster. A recovery without the state probes them.
+pub(crate) fn registered_hosts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>> {
+    let registry = site.hosts()[0].root_text(&["cat", "/etc/step-ca/consumers.json"])?;
+    let registry: serde_json::Value = serde_json::from_str(&registry)?;
+    let record = registry["records"]["demo"].as_str().ok_or("the cluster has no record")?;
+    let record: serde_json::Value = serde_json::from_str(record)?;
+    let nodes = record["nodes"].to_string();
+    let is_listed =
+        |number: &usize| nodes.contains(&format!("\"{}\"", site.hosts()[number - 1].address()));
+    Ok((1..=site.hosts().len()).filter(is_listed).collect())
 }
 
 #[test]
@@ -56,6 +68,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
         Ok(())
     })?;
     assert_eq!(voters(&site)?, 3);
+    assert_eq!(registered_hosts(&site)?, [1, 3, 4]);
     site.expect_no_change()?;
 
     // Scale down to one member. Nothing runs on the other hosts afterwards.
@@ -66,6 +79,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
         Ok(())
     })?;
     assert_eq!(voters(&site)?, 1);
+    assert_eq!(registered_hosts(&site)?, [1]);
     site.expect_no_change()?;
     let units = ["systemctl", "list-units", "--all", "--plain", "--no-legend", "etcd-demo-*"];
     assert_eq!(site.hosts()[2].root_text(&units)?, "");

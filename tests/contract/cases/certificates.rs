@@ -36,6 +36,14 @@ async fn signing(site: &Site<'_>, out: &mut Transcript) {
         }));
         out.show(situation, &reply, |found| change(found.outcome));
     }
+    for (situation, record) in [("with a record", "a"), ("with a new record", "b"), ("without", "")]
+    {
+        let reply = call!(site, 1 => enter_consumer(EnterConsumerRequest {
+            ca_directory: DIRECTORY,
+            consumer: Consumer { record: record.to_owned(), ..consumer("other", ID) },
+        }));
+        out.show(situation, &reply, |found| change(found.outcome));
+    }
     for (situation, id) in [("with another ID", OTHER_ID), ("registered", ID), ("again", ID)] {
         let reply = call!(site, 1 => forget_consumer(ForgetConsumerRequest {
             ca_directory: DIRECTORY, consumer: consumer("other", id),

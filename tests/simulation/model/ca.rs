@@ -40,18 +40,23 @@ impl CaCopy {
         Self { authority, owner: String::new(), consumers: BTreeMap::new() }
     }
 
-    /// Adds a consumer to the register. Returns whether it was new.
-    pub(crate) fn register(&mut self, consumer: Consumer) -> CallResult<bool> {
+    /// Adds a consumer to the register. With `replaces`, it also updates a known one. Returns
+    /// whether the register changed.
+    pub(crate) fn register(&mut self, consumer: Consumer, replaces: bool) -> CallResult<bool> {
         let known = self.consumers.get(&consumer.name);
         if known.is_some_and(|known| known.id != consumer.id) {
             return failed(Kind::Conflict, "another cluster has that name");
         }
-        let is_new = known.is_none();
+        let is_outdated = |known: &Registration| {
+            !consumer.record.is_empty()
+                && (known.record.is_empty() || (replaces && known.record != consumer.record))
+        };
+        let changes = known.is_none_or(is_outdated);
         let Consumer { name, id, record, client_name } = consumer;
-        if is_new || !record.is_empty() {
+        if changes {
             self.consumers.insert(name, Registration { id, record, client_name });
         }
-        Ok(is_new)
+        Ok(changes)
     }
 
     /// The facts of a configured and running CA.

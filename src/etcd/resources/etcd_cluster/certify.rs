@@ -118,8 +118,9 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
                 Path::NONE,
                 format!("The CA {} may not have registered {}", desired.issuer.name, desired.name),
                 format!(
-                    "{} The certificates are valid and will still renew, but the CA could be \
-                     destroyed while this cluster depends on it.",
+                    "{} The certificates are valid and will still renew. If the CA lacks this \
+                     cluster, it could be destroyed while the cluster depends on it. If it lists \
+                     the previous nodes, a recovery without the state checks the wrong hosts.",
                     sentence(&error.line())
                 ),
             )

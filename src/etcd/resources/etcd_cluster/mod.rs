@@ -264,7 +264,8 @@ impl Kind for EtcdCluster {
     }
 
     /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from
-    /// a backup that lacks it.
+    /// a backup that lacks it. A recovery without the state probes the nodes that the CA has
+    /// recorded.
     async fn after_change(
         context: &Arc<Context>,
         target: &Target<Desired>,
@@ -273,15 +274,21 @@ impl Kind for EtcdCluster {
         let Some(handle) = issuer_handle::read(&prior.issuer, &mut Problems::new()) else {
             return Problems::new();
         };
-        if handle.issuer == target.desired.issuer {
+        let desired = &target.desired;
+        let before = Self::read(prior, &context.archives, &mut Problems::new()).desired;
+        let is_entry_current = handle.issuer == desired.issuer
+            && before.is_some_and(|before| {
+                before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
+            });
+        if is_entry_current {
             return Problems::new();
         }
-        if target.desired.change.former_issuer.is_none() {
-            return certify::enter(&target.ca, &target.desired).await;
+        if handle.issuer == desired.issuer || desired.change.former_issuer.is_none() {
+            return certify::enter(&target.ca, desired).await;
         }
         match Hosts::known(context, &handle.nodes) {
             Ok(ca) => {
-                let desired = target.desired.with(|next| next.issuer = handle.issuer);
+                let desired = desired.with(|next| next.issuer = handle.issuer);
                 certify::forget(&ca, &desired).await
             }
             Err(diagnostics) => diagnostics,

@@ -161,7 +161,9 @@ async fn create_locked<K: Kind>(
     let mut ran =
         K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Create)))
             .await;
+    let mut warnings = Problems::new();
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
+        warnings = K::after_change(hosts.context(), target, &change.prior).await;
         let number = generation::age(change.prior.common(), &ran.observed).next();
         generation::record::<K>(hosts, &desired, change, &ran.observed, number).await;
         ran.generation = Some(number);
@@ -171,13 +173,13 @@ async fn create_locked<K: Kind>(
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
-        Ok(()) => stored::<K>(change, &desired, ran, Problems::new()),
+        Ok(()) => stored::<K>(change, &desired, ran, warnings),
         // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if ran.exists => {
             let failure = diagnostics::run(&what, &error, "");
-            let diagnostic = incomplete(&desired, &ran.observed, &failure);
+            warnings.push(incomplete(&desired, &ran.observed, &failure));
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
-            let mut outcome = stored::<K>(change, &desired, ran, diagnostic.into());
+            let mut outcome = stored::<K>(change, &desired, ran, warnings);
             if let Some(state) = &mut outcome.state {
                 state.common_mut().reports.status = reason.into();
             }

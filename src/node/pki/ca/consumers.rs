@@ -31,7 +31,8 @@ pub(crate) struct Register {
     format: u32,
     written_by: String,
     pub(crate) consumers: BTreeMap<String, String>,
-    /// Each consumer's configuration, so that destroying the CA can find unfinished creations.
+    /// Each consumer's latest configuration, from which a recovery without the state and the
+    /// removal of the CA learn its hosts.
     #[serde(default)]
     records: BTreeMap<String, String>,
     /// The name that each consumer requires in client certificates.
@@ -76,8 +77,19 @@ fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
     lock::take(root, &lock::name_of("register", directory), holder, LOCK_TIMEOUT)
 }
 
-/// Registers a consumer. Fails if the name is registered with a different ID.
+/// Registers a consumer for signing, and fills in what its entry lacks. The request's configuration
+/// may belong to a change that is reverted later, so it does not replace the recorded one.
 pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
+    enter(root, directory, consumer, false)
+}
+
+/// Fails if the name is registered with a different ID.
+fn enter(
+    root: &Root,
+    directory: &str,
+    consumer: &Consumer,
+    replaces: bool,
+) -> Result<Outcome, Failed> {
     let Consumer { name, id, record, client_name } = consumer;
     if name.is_empty() || id.is_empty() {
         return Err(Failed::invalid("consumer", "the consumer has no name or no ID"));
@@ -97,14 +109,14 @@ pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<O
         )),
         _ => {
             let mut outcome = Outcome::NotNeeded;
-            // Fill in fields that an older version, or one of the cluster's client certificates,
-            // left empty.
+            // A request for one of the cluster's client certificates leaves fields empty.
             for (known, value) in [
                 (&mut register.consumers, id),
                 (&mut register.records, record),
                 (&mut register.client_names, client_name),
             ] {
-                if !value.is_empty() && known.get(name).is_none_or(String::is_empty) {
+                let is_outdated = |old: &String| old.is_empty() || (replaces && old != value);
+                if !value.is_empty() && known.get(name).is_none_or(is_outdated) {
                     known.insert(name.clone(), value.clone());
                     outcome = Outcome::Updated;
                 }
@@ -117,12 +129,12 @@ pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<O
     }
 }
 
-/// Registers a consumer that already has certificates. A CA that was restored from an older backup
-/// may not know it.
+/// Registers a consumer that already has certificates, with the configuration that it now runs. A
+/// CA that was restored from an older backup may not know it.
 pub(crate) fn reregister(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
     let directory = &request.ca_directory;
     Configuration::load(&root.checked_path(directory)?)?;
-    add(root, directory, &request.consumer.clone().unwrap_or_default())
+    enter(root, directory, &request.consumer.clone().unwrap_or_default(), true)
 }
 
 /// Removes a consumer, if its ID matches.
@@ -176,6 +188,21 @@ mod tests {
         assert_eq!(forget("2"), Outcome::NotNeeded);
         assert_eq!(forget("1"), Outcome::Updated);
         add(&root, ca, &consumer("k8s", "2")).expect("free now");
+    }
+
+    #[test]
+    fn only_a_completed_change_replaces_the_recorded_configuration() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (root, ca) = (Root::below(directory.path()), "/etc/step-ca");
+        let recording =
+            |record: &str| Consumer { record: record.to_owned(), ..consumer("k8s", "1") };
+        let outcomes = ["old hosts", "new hosts", "new hosts", ""]
+            .map(|record| enter(&root, ca, &recording(record), true).expect("no failure"));
+        add(&root, ca, &recording("hosts of a change in progress")).expect("no failure");
+        let (updated, not_needed) = (Outcome::Updated, Outcome::NotNeeded);
+        assert_eq!(outcomes, [updated, updated, not_needed, not_needed]);
+        let known = Register::load(&root.at(ca)).expect("a register").all();
+        assert_eq!(known, [recording("new hosts")]);
     }
 
     #[test]

@@ -85,7 +85,7 @@ pub(super) async fn sign(
             let ca = world.ca_at(&location)?;
             let authority = ca.authority;
             if !request.is_short_lived {
-                ca.register(request.consumer.unwrap_or_default())?;
+                ca.register(request.consumer.unwrap_or_default(), false)?;
             }
             if let Location::Host(key) = &location {
                 world.hosts[key].check_can_sign(request.is_short_lived)?;
@@ -110,7 +110,7 @@ pub(super) async fn enter_consumer(
     let consumer = request.consumer.unwrap_or_default();
     helper
         .on_ca(move |ca| {
-            Ok(wire::EnterConsumerResponse { outcome: outcome(ca.register(consumer)?) })
+            Ok(wire::EnterConsumerResponse { outcome: outcome(ca.register(consumer, true)?) })
         })
         .await
 }

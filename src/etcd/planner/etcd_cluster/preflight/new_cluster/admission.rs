@@ -109,7 +109,7 @@ pub struct Registered {
     pub id: String,
     /// The CA host that the entry was read from.
     pub host: String,
-    /// Node keys of that cluster when it last received a certificate.
+    /// Node keys of that cluster.
     pub nodes: Vec<String>,
     /// The hosts that still have that cluster, or that answer and cannot be inspected. They are
     /// probed only for a restore that declares nodes lost.
