@@ -1,9 +1,9 @@
-//! Changes to an existing CA that the plan rejects.
+//! Changes to an existing CA that the plan rejects or warns about.
 
 use model::Problems;
 
 use super::{config::Config, copies, desired::View};
-use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
+use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _, observation::facts::Fact};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(view: &View, problems: &mut Problems) {
@@ -47,6 +47,26 @@ pub(super) fn refuse(view: &View, problems: &mut Problems) {
     }
 }
 
+/// Warns about each removed node whose copy of the keys the apply may be unable to delete.
+pub(super) fn warn_of_abandoned_keys(view: &View, problems: &mut Problems) {
+    let Some(prior) = &view.before else { return };
+    for key in prior.leaving(&view.desired) {
+        if let Some(Fact::Unknown(_)) = view.known.hosts.get(&key) {
+            problems
+                .warning(
+                    Common::NODES,
+                    format!("CA {}: its keys may stay on {}", prior.name, prior.label(&key)),
+                    "If that host is still unreachable, the apply cannot remove them. Whoever can \
+                     read its disk can issue certificates that the clusters of this CA accept.",
+                )
+                .hint(
+                    "Erase that disk. If you cannot, create a CA with a different name and set it \
+                     as the issuer of the clusters.",
+                );
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -56,6 +76,9 @@ mod tests {
             Config, Observed,
             fixture::{config, read},
         },
+        lifecycle::on_hosts::departures,
+        name::NodeKey,
+        observation::facts::HostFacts,
     };
     use model::Problem;
 
@@ -96,6 +119,37 @@ mod tests {
             config.active_node = "2".into();
         });
         assert_eq!(two, Vec::<String>::new());
+    }
+
+    #[test]
+    fn replacing_an_unreachable_standby_names_both_hosts_and_the_keys() {
+        let with_standby = |host: &str| {
+            let mut config = config();
+            let node = NodeConfig { host: host.to_owned(), ..NodeConfig::default() };
+            config.common.nodes.insert("2".to_owned(), node);
+            config.active_node = "1".into();
+            read(&config)
+        };
+        let replace = |standby: Fact<HostFacts>| {
+            let view = View {
+                before: Some(with_standby("10.0.1.20")),
+                known: Observed::of([(NodeKey::parse("2").expect("a key"), standby)].into()),
+                ..View::of(with_standby("10.0.1.21"), Observed::default())
+            };
+            let mut problems = Problems::default();
+            warn_of_abandoned_keys(&view, &mut problems);
+            let warnings = problems.0.into_iter().map(|problem| problem.summary);
+            departures(&view).into_iter().chain(warnings).collect::<Vec<_>>()
+        };
+        let step = "remove the CA from node 2 (10.0.1.20), which 10.0.1.21 replaces";
+        assert_eq!(replace(Fact::Known(HostFacts::default())), [step]);
+        assert_eq!(
+            replace(Fact::Unknown("no route to host".to_owned())),
+            [
+                &format!("{step}; if it is still unreachable, forget it"),
+                "CA main: its keys may stay on node 2 (10.0.1.20)"
+            ]
+        );
     }
 
     #[test]

@@ -14,8 +14,9 @@ use crate::{
     },
 };
 
-pub(super) const CHECKS: [Check<View>; 18] = [
+pub(super) const CHECKS: [Check<View>; 19] = [
     row(&[Stage::PlanChange], change::refuse),
+    row(&[Stage::PlanChange], change::warn_of_abandoned_keys),
     row(CREATIONS, new_hosts),
     row(&[Stage::PlanCreation, Stage::PlanChange], origin_checks::check_names),
     row(CREATIONS, origin_checks::check_creation),

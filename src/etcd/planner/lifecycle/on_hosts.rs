@@ -420,8 +420,17 @@ pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     let Some(before) = &view.before else {
         return Vec::new();
     };
-    let leaving = before.leaving(&view.desired).into_iter();
-    leaving.map(|key| format!("remove the {} from {}", D::WHAT, before.label(&key))).collect()
+    let describe = |key: NodeKey| {
+        let successor = view.desired.nodes().get(&key).map(|node| &node.host);
+        let successor = successor.filter(|host| **host != before.nodes()[&key].host);
+        let replaced = successor.map(|host| format!(", which {host} replaces")).unwrap_or_default();
+        let fallback = match view.known.hosts.get(&key) {
+            Some(Fact::Unknown(_)) => "; if it is still unreachable, forget it",
+            _ => "",
+        };
+        format!("remove the {} from {}{replaced}{fallback}", D::WHAT, before.label(&key))
+    };
+    before.leaving(&view.desired).into_iter().map(describe).collect()
 }
 
 /// The preview of an apply.
