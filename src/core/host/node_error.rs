@@ -164,6 +164,9 @@ impl NodeError {
             {
                 "The unit may or may not be running. This operation changed no files."
             }
+            NodeErrorKind::Failed(ref failure) if failure.kind() == Kind::ChecksumMismatch => {
+                "The rejected data has replaced nothing."
+            }
             NodeErrorKind::Failed(_)
             | NodeErrorKind::TooLarge { .. }
             | NodeErrorKind::Status(_) => {

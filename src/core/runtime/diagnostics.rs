@@ -189,7 +189,7 @@ pub fn run<S: Debug + Display, E: ToProblem>(
             let mut diagnostic = source.problem(format!("{what}: could not {step}"));
             if !left.is_empty() {
                 let left: Vec<String> = left.iter().map(ToString::to_string).collect();
-                diagnostic.add_line(&format!("Remaining steps: {}.", left.join("; ")));
+                diagnostic.add_line(&format!("Later steps that did not run: {}.", left.join("; ")));
             }
             diagnostic
         }

@@ -31,11 +31,12 @@ pub(super) const TIMEOUT: Duration = Duration::from_hours(1);
 /// The space that etcd preallocates for its first WAL segment (`SegmentSizeBytes` in `wal.go`).
 const WAL_BYTES: u64 = 64 << 20;
 
-/// The hint for files that are often mistaken for snapshots.
-const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of \
-                                   member/snap/db has no checksum; append one with `{ cat db; \
-                                   openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, \
-                                   choose another backup.";
+/// The hint for a file without a manifest, which may not be a snapshot at all.
+const NOT_A_SNAPSHOT_HINT: &str = "If the file is a truncated or corrupt snapshot, copy it again \
+                                   or choose another backup. If it is compressed, decompress it. \
+                                   If it is a complete copy of member/snap/db, which has no \
+                                   checksum, append one with `{ cat db; openssl dgst -sha256 \
+                                   -binary db; } > snapshot.db`.";
 
 /// Whether a received snapshot must survive a power cut.
 #[derive(Clone, Copy)]
@@ -201,10 +202,11 @@ fn track(root: &Root, header: &StageHeader, operator: &str) -> Result<(), Failed
 }
 
 fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Failed> {
-    let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why);
-    let content = content.finish().map_err(|why| {
-        damaged(format!("the snapshot is corrupt: {why}")).hint(NOT_A_SNAPSHOT_HINT)
-    })?;
+    let hint =
+        if header.sha256.is_empty() { NOT_A_SNAPSHOT_HINT } else { "Choose another backup." };
+    let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why).hint(hint);
+    let content =
+        content.finish().map_err(|why| damaged(format!("the snapshot is corrupt: {why}")))?;
     if !header.sha256.is_empty() && header.sha256 != content.sha256 {
         return Err(damaged("the snapshot's checksum does not match its manifest".to_owned()));
     }

@@ -164,25 +164,28 @@ fn describe_loss(view: &View, found: &Backup, is_new: bool) -> String {
     let taken = found.manifest.as_ref().map(|manifest| rfc3339(manifest.taken_ms));
     let after = taken.unwrap_or_else(|| "that snapshot was taken".to_owned());
     let writes = found.replay.lost_writes.clone();
-    format!(
-        "{} {}{}.",
+    let loss = format!(
+        "{} {}.",
         writes.unwrap_or_else(|| format!("All writes after {after}")),
         if is_new { "will be missing" } else { "will be lost" },
-        if view.answers.is_backup_moving {
-            ". A point that is saved before the apply is restored instead"
-        } else {
-            ""
-        }
+    );
+    if !view.answers.is_backup_moving {
+        return loss;
+    }
+    format!(
+        "{loss} If a newer point is saved before the apply, that one is restored. To pin this \
+         data, set from = \"{}\".",
+        found.name
     )
 }
 
 fn describe(view: &View, found: &Backup, is_new: bool) -> String {
     let mut detail = found.manifest.as_ref().map_or_else(
-        || format!("Its size is {}.", size(found.size())),
+        || format!("The snapshot's size is {}.", size(found.size())),
         |manifest| {
             format!(
-                "It was taken at {} from member {} with etcd {}. Its size is {}, and it contains \
-                 revision {} or later.",
+                "The snapshot was taken at {} from member {} with etcd {}. Its size is {}, and it \
+                 contains revision {} or later.",
                 rfc3339(manifest.taken_ms),
                 manifest.member,
                 manifest.etcd_version,
@@ -204,20 +207,13 @@ fn describe(view: &View, found: &Backup, is_new: bool) -> String {
     }
     if is_new && !view.desired.id.is_empty() {
         detail.push_str(
-            " Its backups continue as a new incarnation, and retention no longer \
-                         deletes the earlier ones.",
+            " The cluster's backups continue as a new incarnation, and retention no longer \
+             deletes the earlier ones.",
         );
     } else if is_new && view.desired.restore.iter().any(|restore| !restore.lost_nodes.is_empty()) {
         detail.push_str(
             " Without its state, the lost cluster is not fenced: if its hosts return, they \
              continue their own backups. Replace the bucket's access key and the ping URL.",
-        );
-    }
-    if view.answers.is_backup_moving {
-        detail = format!(
-            "{detail} If a newer point is saved before the apply, that one is restored. To pin \
-             this data, set from = \"{}\".",
-            found.name
         );
     }
     detail

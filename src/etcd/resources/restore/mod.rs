@@ -121,8 +121,11 @@ impl Error {
 
     pub(crate) fn hint(&self) -> String {
         match self {
-            Self::Store(_) if self.is_permanent() => {
+            Self::Store(error) if error.kind == store::Kind::WrongKey => {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
+            }
+            Self::Store(error) if error.kind == store::Kind::Damaged => {
+                "Choose another backup.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
             Self::Renamed(_) => {

@@ -231,8 +231,9 @@ impl ClusterWork<'_> {
         let snapshot = progress.reader(snapshot, Some(backup.size()));
         let staged = node.stage_snapshot(header, snapshot).await;
         if let Ok(Err(why)) = feeding.await {
-            let hint = "Nothing was changed. Choose another backup, or set restore.identity to \
-                        the key of this one.";
+            // The key has decrypted the start of the backup, so the rest is damaged or missing.
+            let hint = "Nothing was changed. Choose another backup, or apply again if the \
+                        download was interrupted.";
             return Err(refused(
                 format!("backup {} cannot be read: {why}", backup.name),
                 hint.to_owned(),
