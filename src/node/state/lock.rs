@@ -103,12 +103,9 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
             Ok(None) => {
                 let by = fs::read_to_string(&path).unwrap_or_default();
                 let shown = if by.is_empty() { "another operation" } else { &by };
-                let mut failed = Failed::new(
-                    Kind::Locked,
-                    name,
-                    format!("{name} is locked by {shown}"),
-                )
-                .hint("Try again when that has ended. The lock is released when its holder exits.");
+                let mut failed =
+                    Failed::new(Kind::Locked, name, format!("{name} is locked by {shown}"))
+                        .hint("Try again when that has ended. There is no lock file to remove.");
                 failed.0.holder.clone_from(&by);
                 return Err(failed);
             }

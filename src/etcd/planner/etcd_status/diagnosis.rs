@@ -323,6 +323,16 @@ mod tests {
     }
 
     #[test]
+    fn a_host_that_waits_for_its_turn_is_not_drained() {
+        let findings = diagnosed(|observed| {
+            let mut attempt = unit_mut(observed, "2").clone();
+            attempt.active_state = "activating".to_owned();
+            host_mut(observed, "2").units.insert(names::DRAIN_UNIT.to_owned(), attempt);
+        });
+        assert_eq!(findings, diagnosed(|_| {}));
+    }
+
+    #[test]
     fn a_link_that_connects_and_stalls_points_to_the_mtu() {
         let findings = diagnosed(|observed| {
             etcd_mut(observed, "3").linearizable = false;

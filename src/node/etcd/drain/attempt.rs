@@ -173,7 +173,7 @@ async fn take_lease(root: &Root, running: &Running) -> Result<(), Outcome> {
     match client.lease_grant(LEASE_TTL.as_secs().cast_signed(), Some(options)).await {
         Ok(_) => Ok(()),
         Err(error) if client::is_lease_taken(&error) => Err(Outcome::Leased(format!(
-            "another drain of cluster {} has just started, and its lease has not expired",
+            "drains of cluster {} are at least a minute apart, and another was attempted recently",
             running.member.cluster
         ))),
         Err(error) => Err(failed(error).into()),

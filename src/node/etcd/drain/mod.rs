@@ -35,6 +35,8 @@ use crate::{
 /// Where the unit leaves its [`Outcome`] for the command that started it.
 const OUTCOME: &str = "/run/etcd-node/drain.json";
 
+const NO_MEMBER: &str = "this host has no etcd member\n";
+
 /// Covers the checks, a member's 90 s to stop, and starting it again.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -77,7 +79,7 @@ pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
 fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
     let members = members::all(root)?;
     if members.is_empty() {
-        return Ok(Outcome::Drained("this host has no etcd member\n".to_owned()));
+        return Ok(Outcome::Drained(NO_MEMBER.to_owned()));
     }
     let _only_command = exclude_other_commands(root)?;
     let mut is_drained = unit::one(UNIT)?.active_state == "active";
@@ -142,6 +144,9 @@ pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
     let at = root.clone();
     let members =
         blocking("resume", move || end_drain(&at)).await.map_err(|failed| failed.with_hint())?;
+    if members.is_empty() {
+        return Ok(NO_MEMBER.to_owned());
+    }
     let started = Instant::now();
     let mut pending: Vec<_> = members.iter().map(|member| (member, false)).collect();
     loop {

@@ -50,7 +50,8 @@ impl<'a> ClusterState<'a> {
     /// Whether `etcd-node drain` holds the locks on the host of a node.
     pub(crate) fn is_drained(&self, key: &NodeKey) -> bool {
         let unit = self.host(key).and_then(|host| host.units.get(formats::member::DRAIN_UNIT));
-        unit.is_some_and(UnitFact::is_up)
+        // While the unit is activating, the drain may still be refused.
+        unit.is_some_and(|unit| unit.active_state == "active")
     }
 
     /// The status of each configured member that is reachable.
