@@ -225,7 +225,8 @@ pub(super) struct SourceArguments {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "SSH options")]
 pub(super) struct LoginArguments {
-    /// The SSH user (default: from the state or the SSH configuration, otherwise root)
+    /// The SSH user (default: the node's user in the state, or that of the SSH configuration,
+    /// otherwise root)
     #[arg(long)]
     pub(super) user: Option<String>,
     /// The private key (default: from the SSH configuration, the SSH agent, or the standard key

@@ -26,6 +26,7 @@ pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<
     let user = arguments.user.clone();
     let operator = format!("the CLI with pid {}", std::process::id());
     Ok(HostAccess {
+        login_hint: "this command does not read the provider block, so pass --user and --identity",
         pool: Pool::new(helpers()?, &operator),
         route: Box::new(move |node| {
             let user = user.clone().or_else(|| node.user.clone());

@@ -38,6 +38,8 @@ pub(crate) struct HostAccess {
     pub(crate) patience: Patience,
     /// The time limit for connecting to one host and observing it.
     pub(crate) timeout: Duration,
+    /// Where to correct the user or the key after a failed login.
+    pub(crate) login_hint: &'static str,
 }
 
 impl HostAccess {
@@ -49,6 +51,7 @@ impl HostAccess {
             route: Box::new(move |node| context.logins.known_target(node)),
             patience: Patience::BriefOnce,
             timeout: DATA_SOURCE_TIMEOUT,
+            login_hint: "check the provider's ssh block and the settings of the node",
         }
     }
 
@@ -93,7 +96,7 @@ impl HostAccess {
     pub(crate) async fn observe(&self, target: &SshTarget, request: ObserveRequest) -> HostResult {
         let call = async {
             let node = self.pool.reach(target, self.patience).await;
-            let node = node.map_err(|error| connection_failure(&error))?;
+            let node = node.map_err(|error| connection_failure(&error, self.login_hint))?;
             let response = node.call_within(self.timeout, "Observe", |mut client| async move {
                 client.observe(request).await
             });
@@ -105,8 +108,9 @@ impl HostAccess {
 }
 
 /// Why a host is unreachable. An unknown key gets its hint, because the user needs the line in it.
-fn connection_failure(error: &host::Error) -> String {
-    match error.unknown_key_hint() {
+fn connection_failure(error: &host::Error, login_hint: &str) -> String {
+    let is_login = matches!(error, host::Error::Login { .. });
+    match error.unknown_key_hint().or_else(|| is_login.then(|| login_hint.to_owned())) {
         Some(hint) => format!("{}. Hint: {hint}", chain(error)),
         None => chain(error),
     }
@@ -128,11 +132,25 @@ mod tests {
             sources: vec!["known_hosts".to_owned()],
             others: Vec::new(),
         };
-        let text = connection_failure(&Arc::new(unknown).into());
+        let text = connection_failure(&Arc::new(unknown).into(), "");
         assert!(
             text.contains("SHA256:abc. Hint: compare the fingerprint")
                 && text.ends_with(": etcd-1 ssh-ed25519 AAAA"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn a_failed_login_says_where_its_settings_come_from() {
+        let rejected = host::Error::Login {
+            host: "etcd-1".to_owned(),
+            user: "root".to_owned(),
+            tried: Vec::new(),
+            accepted: Vec::new(),
+            is_cut: false,
+            was_rejected: true,
+        };
+        let text = connection_failure(&rejected, "pass --user");
+        assert!(text.ends_with("tried: nothing. Hint: pass --user"), "{text}");
     }
 }
