@@ -65,8 +65,8 @@ fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
                 format!("{owner} has issued certificates to {}", names.join(", ")),
             )
             .hint(format!(
-                "They cannot be renewed without this CA. If all of them now use another CA, \
-                 delete {directory}/consumers.json first."
+                "They cannot be renewed without this CA. If it now runs on other hosts, or if all \
+                 of them use another CA, delete {directory}/consumers.json first."
             )));
         }
     }

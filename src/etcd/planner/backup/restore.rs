@@ -72,7 +72,7 @@ pub struct RestoreConfig {
 }
 
 /// Restores the CA's keys from a backup whenever no reachable node has them, as in a creation. They
-/// pass through the controller's memory. See [Disaster recovery](../guides/when-hosts-die.md).
+/// pass through the provider's memory. See [Disaster recovery](../guides/when-hosts-die.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct CaRestore {
     /// The backup to restore: `latest` or a path in the `s3` bucket, or a file on the machine that

@@ -72,7 +72,8 @@ impl StateAge {
             "Use the current state. If that apply was cancelled or its state is lost, apply its \
              configuration with -target=ADDRESS. That changes nothing on the hosts and brings this \
              state up to date, so that you can then revert. Or run `tofu state rm ADDRESS` and \
-             `tofu import ADDRESS {import_id}`."
+             `tofu import ADDRESS {import_id}`. ADDRESS stands for this resource's address, which \
+             is printed above."
         );
         let summary = format!("{what}: the state is behind the hosts");
         problems.error(Path::NONE, summary, detail + " Nothing was changed.").hint(hint);

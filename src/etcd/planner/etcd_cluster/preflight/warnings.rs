@@ -93,12 +93,14 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
                             node.host
                         ),
                         format!(
-                            "The timer retries every {} minutes.",
+                            "The timer also tests renewals that are not due yet. It retries every \
+                             {} minutes.",
                             check_interval_minutes(desired.certificate_lifetime_s)
                         ),
                     )
                     .hint(format!(
-                        "If the failure persists, run `journalctl -u {stem}` on {}.",
+                        "To retry now, run `systemctl start {stem}` on {}. `journalctl -u {stem}` \
+                         shows the cause.",
                         node.host
                     ));
             }
@@ -429,8 +431,8 @@ mod tests {
             failed,
             &expect![[r#"
                 Cluster k8s: the last renewal of the peer certificate on 10.0.1.12 failed
-                The timer retries every 15 minutes.
-                Hint: If the failure persists, run `journalctl -u step-renew-k8s-peer` on 10.0.1.12."#]],
+                The timer also tests renewals that are not due yet. It retries every 15 minutes.
+                Hint: To retry now, run `systemctl start step-renew-k8s-peer` on 10.0.1.12. `journalctl -u step-renew-k8s-peer` shows the cause."#]],
         );
     }
 

@@ -283,7 +283,7 @@ fn issuer_description() -> String {
     format!(
         "The CA that signs the cluster's certificates. Set it to `etcd_step_ca.<name>.issuer`, or \
          describe [your own step-ca](../guides/own-ca.md#use-an-external-step-ca). Changing it \
-         [moves the members to the new CA](../guides/when-hosts-die.md#recover-a-lost-ca) while \
+         [moves the members to the new CA](../guides/when-hosts-die.md#replace-the-ca) while \
          they keep serving. {ISSUER_REFERENCE}"
     )
 }
