@@ -133,6 +133,7 @@ fn a_site_keeps_unmanaged_objects() -> Outcome {
     assert_eq!(files.difference(&before.1).count(), 1, "{files:?}");
     assert!(before.1.is_subset(&files), "{files:?}");
 
+    works.tree.set("TALOS_PROTECTED", "false");
     for part in ["artifacts", "common"] {
         works.tree.all(part, &["destroy", "-no-color"])?.expect_ok();
     }

@@ -61,6 +61,7 @@ fn every_change_of_the_vnets_takes_effect() -> Outcome {
     assert_eq!(vnets(&proxmox), all[..4]);
     expect_no_change(&tree)?;
 
+    tree.set("TALOS_PROTECTED", "false");
     tree.terragrunt(SDN, &["destroy", "-auto-approve"])?.expect_ok();
     assert_eq!(proxmox.sdn(), json!({"zones": {}, "vnets": {}}));
     Ok(())
@@ -173,6 +174,7 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     apply()?.expect_ok();
     assert_eq!(proxmox.firewall()["options"], options);
 
+    tree.set("TALOS_PROTECTED", "false");
     tree.all("common", &["destroy", "-no-color"])?.expect_ok();
     let firewall = proxmox.firewall();
     assert_eq!(firewall["options"], options);

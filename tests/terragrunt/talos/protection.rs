@@ -102,6 +102,21 @@ fn every_form_of_destroy_is_refused_in_every_unit() -> Outcome {
 }
 
 #[test]
+fn the_networks_and_the_firewall_refuse_a_destroy() -> Outcome {
+    let tree = Tree::new()?;
+    for (unit, kind) in [
+        ("common/0-sdn-setup", "proxmox_sdn_vnet"),
+        ("common/1-firewall", "proxmox_virtual_environment_cluster_firewall_security_group"),
+    ] {
+        pretend(&tree, unit, kind, "cluster", &["102"])?;
+        for command in ["terragrunt destroy -auto-approve", "terragrunt plan -destroy"] {
+            expect_refusal(&tree.shell(unit, command)?, "set TALOS_PROTECTED=false");
+        }
+    }
+    Ok(())
+}
+
+#[test]
 fn rules_of_a_cluster_that_lost_its_number_stay() -> Outcome {
     const RULES: &str = "proxmox_virtual_environment_cluster_firewall_security_group";
     const UNIT: &str = "common/1-firewall";

@@ -23,6 +23,12 @@ terraform {
     if       = local.clusters.refusal != ""
   }
 
+  before_hook "protected" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = local.clusters.protect
+    if       = local.clusters.refuses_destroy
+  }
+
   before_hook "vnets" {
     commands = ["plan", "apply"]
     execute = concat(
