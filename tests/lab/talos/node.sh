@@ -59,6 +59,8 @@ boot() {
   done
   provide() { echo "$2" >"$disk/${1##*/}" && mount --bind "$disk/${1##*/}" "$1"; }
   provide etc/hostname "talos-$node"
+  # The election for the VIP tells the nodes apart by the kernel's hostname.
+  hostname "talos-$node"
   provide etc/resolv.conf "nameserver 10.0.$CLUSTER.1"
   # All nodes share this machine's kernel, and with it the real boot ID.
   provide proc/sys/kernel/random/boot_id "$(cat /proc/sys/kernel/random/uuid)"

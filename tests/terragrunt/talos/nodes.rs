@@ -17,6 +17,13 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
     assert_eq!(cluster.voters()?, 3);
     let nightly = || tree.shell(BOOTSTRAP, "sh ../../../nightly.sh");
     until("all nodes are ready", || nightly().is_ok_and(|night| night.is_ok()))?;
+    let has_vip = |node: &u8| {
+        let addresses = cluster.talosctl(*node, "get addresses");
+        addresses.is_ok_and(|addresses| addresses.text.contains("fd00:102::10/"))
+    };
+    until("one control plane has the VIP", || {
+        [11, 12, 13].into_iter().filter(has_vip).count() == 1
+    })?;
 
     // Without rolling_upgrades, a new version is only reported.
     tree.pretend_versions("v1.11.6", "1.31.4")?;
