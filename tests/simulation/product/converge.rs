@@ -21,6 +21,9 @@ const MAX_PLANS: usize = 8;
 /// Part of the error for a `latest` that is ambiguous.
 const CHOOSE_BACKUP: &str = "set from to the backup that you want";
 
+/// Part of the error for a revision that the deltas of several sets of voters have.
+const CHOOSE_HISTORY: &str = "set restore.from to a snapshot of the one that you want";
+
 /// Part of the only refusal of an edit that the generator provokes: a password-only cluster cannot
 /// be replaced.
 const NEW_WITHOUT_USERS: &str = "a new cluster has no users";
@@ -257,7 +260,11 @@ impl Run {
     async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
         let (configuration, address) =
             (self.configuration(), error.split(':').next().unwrap_or_default());
-        if error.contains("Import it")
+        let is_outdated = error.contains("Remove this resource from the state, and import");
+        if is_outdated {
+            self.user.state.remove(address);
+        }
+        if (is_outdated || error.contains("Import it"))
             && configuration.contains_key(address)
             && !self.user.state.contains_key(address)
         {
@@ -292,7 +299,7 @@ impl Run {
             return Ok(true);
         }
         let (mut world, user) = self.parts();
-        if error.contains(CHOOSE_BACKUP) {
+        if error.contains(CHOOSE_BACKUP) || error.contains(CHOOSE_HISTORY) {
             let paths = error
                 .split([' ', ',', '\n'])
                 .map(|word| word.trim_end_matches('.'))
