@@ -47,6 +47,8 @@ impl View {
             "--resolv-conf=off",
             "--timezone=off",
         ]);
+        // Nothing writes to the root, and systemd-nspawn fails at once if its lock is contended.
+        nspawn.env("SYSTEMD_NSPAWN_LOCK", "0");
         if !cgroup::machine_has_systemd() {
             nspawn.arg("--keep-unit");
         }
