@@ -56,8 +56,8 @@ pub(super) fn warn_of_abandoned_keys(view: &View, problems: &mut Problems) {
                 .warning(
                     Common::NODES,
                     format!("CA {}: its keys may stay on {}", prior.name, prior.label(&key)),
-                    "If that host is still unreachable, the apply cannot remove them. Whoever can \
-                     read its disk can issue certificates that the clusters of this CA accept.",
+                    "If that host is still unreachable, the apply cannot remove them. Read access \
+                     to its disk is enough to issue certificates that the CA's clusters accept.",
                 )
                 .hint(
                     "Erase that disk. If you cannot, create a CA with a different name and set it \
