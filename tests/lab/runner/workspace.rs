@@ -193,8 +193,12 @@ fn for_architecture(cargo: &mut Command, architecture: Architecture) -> &mut Com
 }
 
 /// The binary of a CPU-bound test target, optimised like a release.
+///
+/// It shares the output of the provider's build script with [`released_provider`]. Unless both
+/// embed the same helper, each build invalidates the other.
 pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
-    let cargo = build(OPTIMISED_PROFILE, &["test", "--no-run", "--test", target], None)?;
+    let helper = released_helper(Architecture::NATIVE)?;
+    let cargo = build(OPTIMISED_PROFILE, &["test", "--no-run", "--test", target], Some(&helper))?;
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
