@@ -311,6 +311,12 @@ impl UnitFact {
         matches!(self.active_state.as_str(), "active" | "activating" | "reloading")
     }
 
+    /// Whether it must be stopped before its data is replaced. A service that exits by itself is
+    /// `deactivating` too, and systemd then restarts it.
+    pub(crate) fn needs_stop(&self) -> bool {
+        self.is_up() || self.active_state == "deactivating"
+    }
+
     /// Why a timer will not fire even if it is started, as the predicate of a sentence.
     pub(crate) fn timer_fault(&self) -> Option<String> {
         if self.load_state != "loaded" {

@@ -100,7 +100,7 @@ pub fn shutdown<'a>(
 pub fn is_up_without_data(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let unit = names::unit(&desired.name, key);
     let fact = observed.host(key).and_then(|host| host.units.get(&unit));
-    fact.is_some_and(UnitFact::is_up) && !observed.has_data(desired, key)
+    fact.is_some_and(UnitFact::needs_stop) && !observed.has_data(desired, key)
 }
 
 /// The amount that all members add to the backup's revision. Clients must get a higher revision

@@ -27,7 +27,7 @@ use crate::{
         step::{Removal, Step},
     },
     name::NodeKey,
-    observation::facts::{HostFacts, MemberFact},
+    observation::facts::{HostFacts, MemberFact, UnitFact},
 };
 
 /// What a node needs, in order of priority.
@@ -269,7 +269,7 @@ pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
 /// has planned that.
 pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
-    if plan.state().is_up(key) {
+    if plan.state().unit(key).is_some_and(UnitFact::needs_stop) {
         plan.push_once(Step::StopMember { node: node() });
     }
     let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);

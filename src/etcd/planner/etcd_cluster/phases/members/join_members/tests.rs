@@ -149,6 +149,26 @@ fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
 }
 
 #[test]
+fn a_removed_member_that_is_exiting_is_stopped_before_systemd_restarts_it() {
+    let exiting = |_: &Desired, observed: &mut Observed| {
+        unlist(observed, "2");
+        stop(observed, "2");
+        "deactivating".clone_into(&mut unit_mut(observed, "2").active_state);
+    };
+    check(
+        3,
+        exiting,
+        &expect![[r#"
+            stop node 2, which is not in the member list
+            move the data directory of node 2 aside
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
+    );
+}
+
+#[test]
 fn a_learner_is_started_and_promoted() {
     let fresh = |desired: &Desired, observed: &mut Observed| {
         learner(observed, "2", false);
