@@ -14,6 +14,7 @@ pub mod duration;
 pub mod error;
 pub mod etcd_request;
 pub mod health;
+pub mod identity;
 pub mod issuer;
 pub mod member;
 pub mod metrics;

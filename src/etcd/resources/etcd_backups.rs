@@ -5,7 +5,8 @@ use futures::future::join_all;
 use model::{Attr, List, Model, Problem, Problems, Schema};
 use planner::{
     backup::{
-        BackupName, History, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible, folder,
+        BackupName, ClusterIdentity, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible,
+        folder,
     },
     config::descriptions::AWS_CREDENTIALS,
     name::Name,
@@ -112,7 +113,7 @@ fn size(bytes: u64) -> Attr<i64> {
 
 fn recovery_window(window: &Window) -> RecoveryWindow {
     RecoveryWindow {
-        cluster_id: History::parse(&window.cluster_id).id.into(),
+        cluster_id: ClusterIdentity::parse(&window.cluster_id).id.into(),
         from_time: time(window.first.at_s),
         to_time: time(window.last.at_s),
         from_revision: window.first_revision.into(),

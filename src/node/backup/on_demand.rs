@@ -1,7 +1,7 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{Catalogue, History, Rehearsed},
+    backup::{Catalogue, ClusterIdentity, Rehearsed},
     name::Name,
 };
 use tokio::runtime::Handle;
@@ -72,7 +72,7 @@ pub(crate) async fn list(
         to_s: window.last.at_s,
         from_revision: window.first_revision,
         to_revision: window.last.to,
-        cluster_id: History::parse(&window.cluster_id).id.to_owned(),
+        cluster_id: ClusterIdentity::parse(&window.cluster_id).id.to_owned(),
     });
     let latest = backups.iter().take(request.limit as usize);
     let latest = latest.map(|(name, size)| StoredBackup {

@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    history::{History, Lineage},
-    listed::Listed,
-    manifest::Manifest,
-};
+use super::{history::Lineage, listed::Listed, manifest::Manifest};
 use crate::digest::sha256;
+use crate::identity::ClusterIdentity;
 
 /// The subfolder of a cluster's folder that has the records.
 pub const FOLDER: &str = "access/";
@@ -159,8 +156,8 @@ impl RecordName {
     }
 
     /// The history that wrote it.
-    pub fn history(&self) -> History<'_> {
-        History::parse(&self.cluster_id)
+    pub fn history(&self) -> ClusterIdentity<'_> {
+        ClusterIdentity::parse(&self.cluster_id)
     }
 
     fn parse(path: &str) -> Option<Self> {

@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     delta::{Chains, Recovery, RecoveryTarget, Unavailable, Window, select},
-    history::{History, Lineage},
+    history::Lineage,
     listed::Listed,
     name::BackupName,
     retention::{Rehearsed, complete, rehearsed},
 };
-use crate::timestamp::rfc3339;
+use crate::{
+    identity::{ClusterIdentity, Relation},
+    timestamp::rfc3339,
+};
 
 /// By how much the clock of a host may be ahead of the store's.
 const MAX_SKEW_S: i64 = 3600;
@@ -116,9 +119,12 @@ impl Catalogue {
     }
 
     /// When each history started: at its marker or its oldest snapshot, whichever is earlier.
-    fn starts(&self) -> BTreeMap<History<'_>, i64> {
+    fn starts(&self) -> BTreeMap<ClusterIdentity<'_>, i64> {
         let markers = self.files.iter().filter_map(|file| {
-            Some((History::of_marker(&file.path)?, Some(file.written_s).filter(|at_s| *at_s > 0)))
+            Some((
+                ClusterIdentity::of_marker(&file.path)?,
+                Some(file.written_s).filter(|at_s| *at_s > 0),
+            ))
         });
         let snapshots = self.snapshots.iter().map(|name| (name.history(), Some(name.taken_s)));
         let mut starts = BTreeMap::new();
@@ -137,10 +143,11 @@ impl Catalogue {
 
     /// The histories of a lineage, latest first, each with the time at which the next one started.
     /// What it has from then on was written by a superseded cluster.
-    fn ends(&self, lineage: &Lineage) -> Vec<(History<'_>, i64)> {
+    fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
         let (starts, mut histories, mut end_s) = (self.starts(), Vec::new(), i64::MAX);
         for id in lineage.ids() {
-            let is_own = |history: &History<'_>| history.id == id && lineage.includes(*history);
+            let is_own =
+                |history: &ClusterIdentity<'_>| history.id == id && lineage.includes(*history);
             for (history, first_s) in starts.iter().rev().filter(|(history, _)| is_own(history)) {
                 if histories.iter().all(|(listed, _)| listed != history) {
                     histories.push((*history, end_s));
@@ -155,9 +162,9 @@ impl Catalogue {
     /// listings.
     #[must_use]
     pub fn of(&self, lineage: &Lineage) -> Self {
-        let ends: BTreeMap<History<'_>, i64> = self.ends(lineage).into_iter().collect();
+        let ends: BTreeMap<ClusterIdentity<'_>, i64> = self.ends(lineage).into_iter().collect();
         self.filtered(|history, at_s| {
-            ends.get(&History::parse(history)).is_some_and(|end_s| at_s < *end_s)
+            ends.get(&ClusterIdentity::parse(history)).is_some_and(|end_s| at_s < *end_s)
         })
     }
 
@@ -188,14 +195,13 @@ impl Catalogue {
     /// Chooses among the backups of a lineage. If it has none, as without a state, there must be no
     /// doubt which other cluster is meant.
     pub fn choose(&self, lineage: &Lineage, target: RecoveryTarget) -> Result<Choice, Unavailable> {
-        let has_later = |name: &&BackupName| {
-            name.history().id == lineage.id && name.history().incarnation > lineage.incarnation
-        };
+        let has_later =
+            |name: &&BackupName| name.history().relative_to(lineage.identity()) == Relation::Later;
         if let Some(found) = self.snapshots.iter().filter(has_later).map(BackupName::history).max()
         {
             let histories = self.starts().into_keys().filter(|history| history.id == lineage.id);
             let choices = histories.filter_map(|history| {
-                self.filtered(|other, _| History::parse(other) == history).any(target).ok()
+                self.filtered(|other, _| ClusterIdentity::parse(other) == history).any(target).ok()
             });
             return Err(Unavailable::LaterIncarnation {
                 own: lineage.incarnation,
@@ -209,7 +215,7 @@ impl Catalogue {
         let mut found: Vec<_> = others.iter().filter_map(|other| other.any(target).ok()).collect();
         if !own.snapshots.is_empty() {
             let passed_over = self.filtered(|history, _| {
-                let history = History::parse(history);
+                let history = ClusterIdentity::parse(history);
                 lineage.ids().any(|id| id == history.id) && !lineage.includes(history)
             });
             found.extend(passed_over.any(target));

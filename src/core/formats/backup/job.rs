@@ -4,7 +4,8 @@ use std::{fmt, ops::Not};
 
 use serde::{Deserialize, Serialize};
 
-use super::{compression::Compression, history::History, name::folder, tiers::Tiers};
+use super::{compression::Compression, name::folder, tiers::Tiers};
+use crate::identity::ClusterIdentity;
 use crate::{
     digest::sha256,
     name::{Name, NodeKey},
@@ -20,7 +21,7 @@ pub struct Job {
     /// Name of the schedule.
     pub name: Name,
     pub cluster: Name,
-    /// The cluster's UID in the file, and its [`History`] after [`Self::use_incarnation`].
+    /// The cluster's UID in the file, and its [`ClusterIdentity`] after [`Self::use_incarnation`].
     pub cluster_id: String,
     /// The name that the cluster's members require in client certificates.
     pub client_name: String,
@@ -67,12 +68,12 @@ impl Job {
     /// Writes to the history of an incarnation. It comes from the member's manifest, so that the
     /// job file stays as it is, and no job can move an old member to a later history.
     pub fn use_incarnation(&mut self, incarnation: u32) {
-        self.cluster_id = History { incarnation, ..self.history() }.to_string();
+        self.cluster_id = ClusterIdentity { incarnation, ..self.history() }.to_string();
     }
 
     /// The history that it writes to.
-    pub fn history(&self) -> History<'_> {
-        History::parse(&self.cluster_id)
+    pub fn history(&self) -> ClusterIdentity<'_> {
+        ClusterIdentity::parse(&self.cluster_id)
     }
 
     /// The cluster's folder in the bucket.

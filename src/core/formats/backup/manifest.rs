@@ -16,7 +16,7 @@ pub struct Manifest {
     /// The version of the provider or helper that wrote it.
     pub written_by: String,
     pub cluster: String,
-    /// The cluster's [`History`](super::History).
+    /// The cluster's [`ClusterIdentity`](super::ClusterIdentity).
     pub cluster_id: String,
     /// The name that the members require in client certificates. A restored cluster keeps it, so
     /// that existing clients can still connect.

@@ -17,11 +17,14 @@ mod restoration;
 mod retention;
 mod tiers;
 
-pub use crate::timestamp::rfc3339 as instant;
+pub use crate::{
+    identity::{ClusterIdentity, Relation},
+    timestamp::rfc3339 as instant,
+};
 pub use catalogue::{Catalogue, Choice};
 pub use compression::Compression;
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
-pub use history::{Fence, History, Lineage};
+pub use history::{Fence, Lineage};
 pub use job::{
     Credentials, Deltas, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,
     Retention, S3, Secrets, Tls,

@@ -4,8 +4,7 @@ use time::{
     OffsetDateTime, format_description::StaticFormatDescription, macros::format_description,
 };
 
-use super::history::History;
-use crate::name::Name;
+use crate::{identity::ClusterIdentity, name::Name};
 
 /// The subfolder of a cluster's folder in which hosts claim the next backup.
 pub const CLAIMS: &str = "claims/";
@@ -39,7 +38,7 @@ pub fn folder(prefix: &str, cluster: &Name) -> String {
 pub struct BackupName {
     /// In Unix seconds.
     pub taken_s: i64,
-    /// The cluster's [`History`].
+    /// The cluster's [`ClusterIdentity`].
     pub cluster_id: String,
     /// The schedule that took it.
     pub schedule: String,
@@ -65,8 +64,8 @@ impl BackupName {
     }
 
     /// The cluster's ID and incarnation.
-    pub fn history(&self) -> History<'_> {
-        History::parse(&self.cluster_id)
+    pub fn history(&self) -> ClusterIdentity<'_> {
+        ClusterIdentity::parse(&self.cluster_id)
     }
 
     fn stem(&self) -> String {

@@ -10,7 +10,7 @@ use host::{
 use model::{Attr, Problems};
 use planner::{
     backup::{
-        BackupName, Compression, Destination, Encryption, History, Listed, LocalDirectory,
+        BackupName, ClusterIdentity, Compression, Destination, Encryption, Listed, LocalDirectory,
         Manifest, Storage, folder,
     },
     config::cluster_handle::ClusterHandle,
@@ -247,7 +247,7 @@ async fn receive(
 }
 
 fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
-    let history = History { id: &cluster.id, incarnation: source.incarnation }.to_string();
+    let history = ClusterIdentity { id: &cluster.id, incarnation: source.incarnation }.to_string();
     Manifest {
         client_name: cluster.client_name.clone(),
         etcd_version: source.version,

@@ -1,7 +1,7 @@
 //! The saved users, roles and revocations that a restore brings back (ADR 35).
 
 use planner::backup::{
-    History, Lineage, Listed, MANIFEST_FORMAT, Manifest,
+    ClusterIdentity, Lineage, Listed, MANIFEST_FORMAT, Manifest,
     access::{Record, RecordName, Rules},
 };
 use store::Bucket;
@@ -32,7 +32,7 @@ impl Records<'_> {
         let (all, mut saved) = (RecordName::all(files, &backup.client_name), Saved::default());
         let mut current = RecordName::with_rules(&all, lineage);
         if current.is_empty() {
-            let source = Lineage::latest_of(History::parse(&backup.cluster_id).id);
+            let source = Lineage::latest_of(ClusterIdentity::parse(&backup.cluster_id).id);
             current = RecordName::with_rules(&all, &source);
         }
         let own_id = current.first().map(|name| name.history().id);

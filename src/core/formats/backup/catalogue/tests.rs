@@ -31,7 +31,7 @@ fn catalogue(snapshots: &[(&str, i64)]) -> Catalogue {
 }
 
 fn lineage(history: &str, ancestors: &[&str]) -> Lineage {
-    let History { id, incarnation } = History::parse(history);
+    let ClusterIdentity { id, incarnation } = ClusterIdentity::parse(history);
     let ancestors = ancestors.iter().map(ToString::to_string).collect();
     Lineage { id: id.to_owned(), incarnation, ancestors, source: None }
 }
@@ -117,7 +117,7 @@ fn an_incarnation_that_a_recovery_passed_over_must_be_named() {
 #[test]
 fn a_marker_ends_the_previous_history_before_the_first_backup() {
     let Catalogue { mut files, delta_files, .. } = catalogue(&[("a", 100), ("a", 300)]);
-    files.push(Listed { written_s: 200, ..listed(History::parse("ar2").marker()) });
+    files.push(Listed { written_s: 200, ..listed(ClusterIdentity::parse("ar2").marker()) });
     let marked = Catalogue::new(files, delta_files);
     assert_eq!(marked.incarnation("a"), 2);
     assert_eq!(chosen(&marked, &lineage("ar2", &[]), Latest), Ok(name("a", 100)));

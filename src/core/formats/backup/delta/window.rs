@@ -15,7 +15,7 @@ pub struct Chains {
 /// A span of one timeline in which every revision can be restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// The cluster's [`History`](crate::backup::History).
+    /// The cluster's [`ClusterIdentity`](crate::backup::ClusterIdentity).
     pub cluster_id: String,
     pub schedule: String,
     /// Oldest first, and not empty.

@@ -1,7 +1,7 @@
 //! When a destroy may proceed with the final snapshot of an earlier, interrupted destroy.
 
 use crate::{
-    backup::{BackupName, Catalogue, FINAL_NAME, History, Listed},
+    backup::{BackupName, Catalogue, ClusterIdentity, FINAL_NAME, Listed},
     observation::observed::Observed,
 };
 
@@ -16,7 +16,7 @@ pub fn needs_new_final_snapshot(observed: &Observed) -> bool {
 /// The newest acceptable final snapshot of the cluster with this ID.
 pub fn earlier_final_snapshot(files: &[Listed], id: &str, now_s: i64) -> Option<BackupName> {
     let catalogue = Catalogue::new(files.to_vec(), None);
-    let history = History { id, incarnation: catalogue.incarnation(id) }.to_string();
+    let history = ClusterIdentity { id, incarnation: catalogue.incarnation(id) }.to_string();
     let newest = catalogue.newest(&history, FINAL_NAME).cloned();
     newest.filter(|name| name.taken_s >= now_s - MAX_AGE_S)
 }

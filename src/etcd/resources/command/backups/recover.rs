@@ -5,8 +5,8 @@ use std::{error::Error, io::BufReader, path::Path};
 use model::{Attr, Number};
 use planner::{
     backup::{
-        Catalogue, History, Lineage, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place,
-        folder,
+        Catalogue, ClusterIdentity, Lineage, Rehearsed, RestoreConfig, RestoreSource, S3Download,
+        S3Place, folder,
     },
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
@@ -125,7 +125,7 @@ fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
         passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
     });
     let windows = catalogue.windows().into_iter().rev().map(|window| RecoveryWindow {
-        cluster_id: History::parse(&window.cluster_id).id.to_owned(),
+        cluster_id: ClusterIdentity::parse(&window.cluster_id).id.to_owned(),
         from_time: Timestamp(window.first.at_s * 1000),
         to_time: Timestamp(window.last.at_s * 1000),
         from_revision: window.first_revision,
