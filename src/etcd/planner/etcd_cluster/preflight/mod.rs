@@ -15,6 +15,7 @@ use model::Problems;
 use self::{
     access::{announcement, password_only},
     changes::{ca_rotation, migration, readdress},
+    hosts::superseded,
     new_cluster::{leftovers, unsupported},
 };
 use crate::{
@@ -56,6 +57,7 @@ const CHECKS: &[Row<Find>] = &[
     // Not at plan time, because the same apply may create the new machine. Recovery from quorum
     // loss has no working node to lose.
     row(&[Stage::Change], checks::new_hosts_are_reachable),
+    row(CHANGES, superseded::check_change),
     // Hosts that join get the same admission checks as the hosts of a new cluster.
     row(CHANGES, checks::joining_hosts),
     row(CHANGES, checks::new_addresses),

@@ -17,6 +17,7 @@ pub(super) mod validation;
 
 use std::collections::BTreeMap;
 
+use formats::identity::ClusterIdentity;
 use model::AttributeName;
 use semver::Version;
 
@@ -130,6 +131,11 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// The cluster that the state describes.
+    pub fn identity(&self) -> ClusterIdentity<'_> {
+        ClusterIdentity { id: &self.id, incarnation: self.incarnation }
+    }
+
     /// Whether the provider authenticates as etcd's user root. During a takeover it uses the
     /// previous tool's certificates.
     pub fn is_root(&self) -> bool {

@@ -1,10 +1,20 @@
 //! The cluster's incarnation and ancestors, which decide whose backups are its own (ADR 42).
 
+use formats::identity::{ClusterIdentity, Relation};
+
 use crate::{
     backup::{BackupName, Lineage, delta::RecoveryTarget},
-    etcd_cluster::change::Desired,
-    observation::observed::Observed,
+    etcd_cluster::{change::Desired, state::inputs::manifest::Manifest},
+    observation::{facts::HostFacts, observed::Observed},
 };
+
+/// What the cluster with this name on a host is to `cluster`. A host that has no manifest yet
+/// counts by its ID.
+pub(crate) fn relation(host: &HostFacts, cluster: ClusterIdentity<'_>) -> Option<Relation> {
+    let (id, manifest) = (&host.owner.as_ref()?.id, Manifest::on(host));
+    let incarnation = manifest.as_ref().map_or(cluster, Manifest::identity).incarnation;
+    Some(ClusterIdentity { id, incarnation }.relative_to(cluster))
+}
 
 /// The highest incarnation that the state or a host knows.
 pub fn incarnation(desired: &Desired, observed: &Observed) -> u32 {

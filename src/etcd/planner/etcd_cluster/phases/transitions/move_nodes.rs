@@ -3,10 +3,15 @@
 //! Each move is a separate update, because it locks different hosts and its result is stored before
 //! the next one begins.
 
+use formats::identity::Relation;
+
 use crate::{
-    etcd_cluster::change::{
-        Desired,
-        nodes::{forces_new_cluster, moved, moves},
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{forces_new_cluster, moved, moves},
+        },
+        state::lineage::relation,
     },
     lifecycle::on_hosts::{OnHosts as _, PartialUpdate, View},
     name::NodeKey,
@@ -27,8 +32,8 @@ fn order(
     known: &Observed,
 ) -> (Vec<NodeKey>, usize) {
     let has_arrived = |key: &NodeKey| {
-        let owner = observed.host(key).and_then(|host| host.owner.as_ref());
-        owner.is_some_and(|owner| owner.id == before.id)
+        observed.host(key).and_then(|host| relation(host, before.identity()))
+            == Some(Relation::Same)
     };
     let mut keys = moves(before, desired);
     // Dead members come next, because no member can be added while they are listed.

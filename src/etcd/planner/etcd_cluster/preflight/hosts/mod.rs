@@ -4,6 +4,7 @@ pub(crate) mod data_directories;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
 pub(crate) mod machine_loss;
+pub(crate) mod superseded;
 pub(crate) mod total_loss;
 pub(crate) mod unapplied;
 pub(crate) mod user;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use formats::identity::ClusterIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -109,6 +110,11 @@ pub(crate) struct Noted {
 }
 
 impl Manifest {
+    /// The cluster that this host's member belongs to.
+    pub(crate) fn identity(&self) -> ClusterIdentity<'_> {
+        ClusterIdentity::new(&self.id, self.incarnation)
+    }
+
     pub(crate) fn noted(&self) -> Noted {
         Noted {
             started_with: self.started_with.clone(),

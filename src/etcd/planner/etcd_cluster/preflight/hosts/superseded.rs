@@ -1,0 +1,191 @@
+//! Hosts that have another incarnation of the cluster than the state (ADR 42).
+//!
+//! A site loses power, the cluster is recovered elsewhere, and the site returns. If `nodes` is then
+//! set back, its hosts have a healthy cluster with the right ID and the right node keys. That looks
+//! like a finished move, whose last step would remove the recovered cluster with all its writes.
+
+use formats::identity::{ClusterIdentity, Relation};
+use model::Problems;
+
+use crate::{
+    config::node::NODES,
+    etcd_cluster::{
+        change::nodes::forces_new_cluster,
+        names,
+        preflight::View,
+        state::{
+            cluster::ClusterState,
+            lineage::{incarnation, relation},
+        },
+    },
+    name::NodeKey,
+};
+
+/// Refuses a change that would mistake another cluster for this one.
+pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    let own = ClusterIdentity { id: &before.id, incarnation: incarnation(before, &view.known) };
+    let is_forced = forces_new_cluster(before, &view.desired);
+    let found = |key: &NodeKey| match relation(state.host(key)?, own)? {
+        Relation::Same if serves_other_data(view, state, key) => Some(Relation::Other),
+        // A forced new cluster raises the incarnation while it sets up its new hosts.
+        Relation::Earlier if is_forced && !state.has_data(key) => None,
+        Relation::Later if is_forced => None,
+        relation => Some(relation),
+    };
+    for relation in [Relation::Earlier, Relation::Later, Relation::Other] {
+        let keys = view.joining.iter().filter(|key| found(key) == Some(relation));
+        refuse(state, &keys.collect::<Vec<_>>(), relation, problems);
+    }
+    // Members that missed a forced new cluster rejoin it, as long as one of its hosts answers.
+    let staying = || state.nodes().filter(|key| !view.joining.contains(*key));
+    let is_earlier = |key: &NodeKey| Some(relation(state.host(key)?, own)? == Relation::Earlier);
+    if !view.stores_settings_only
+        && !view.desired.gets_backup()
+        && staying().filter_map(is_earlier).all(|is_earlier| is_earlier)
+        && staying().any(|key| state.is_healthy(key) && is_earlier(key).is_some())
+    {
+        problems
+            .error(
+                NODES,
+                format!("The hosts of cluster {} serve data from before its recovery", before.name),
+                format!(
+                    "The state has incarnation {}, which is on none of the reachable hosts. \
+                     Clients do not see the writes since that recovery. Nothing was changed.",
+                    own.incarnation
+                ),
+            )
+            .hint(
+                "Stop these members and make the recovered ones reachable, or restore a backup \
+                 with a new restore.trigger. To keep this data instead, see \"Abandon a \
+                 recovery\" in the guide \"Disaster recovery\".",
+            );
+    }
+}
+
+/// Releases before 0.5.0 recorded no incarnation, but a restore has always changed etcd's own
+/// cluster ID.
+fn serves_other_data(view: &View, state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let serving = view.known.hosts.keys().find(|key| view.known.is_healthy(key));
+    let members = serving.and_then(|serving| view.known.member(serving)).zip(state.member(key));
+    state.is_healthy(key) && members.is_some_and(|(own, other)| own.cluster_id != other.cluster_id)
+}
+
+/// Refuses to put members on the hosts of `keys`, whose cluster has this `relation` to the state's.
+pub(crate) fn refuse(
+    state: &ClusterState<'_>,
+    keys: &[&NodeKey],
+    relation: Relation,
+    problems: &mut Problems,
+) {
+    if keys.is_empty() {
+        return;
+    }
+    let (name, host) =
+        (&state.desired.name, |key: &&NodeKey| state.desired.nodes[*key].host.clone());
+    let (what, cause, condition) = match relation {
+        Relation::Earlier => (
+            "A superseded cluster",
+            "It lacks every write since the recovery that replaced it.",
+            "Copy any data that you need from it. Then",
+        ),
+        Relation::Later => (
+            "A later recovery of cluster",
+            "This state does not have that recovery.",
+            "If clients use it, use the state of that recovery, or remove this resource from the \
+             state and import it from these hosts. Only if it was abandoned,",
+        ),
+        Relation::Same | Relation::Other => (
+            "Another cluster",
+            "Its data is not that of the cluster in this state. It may be the one that a recovery \
+             has replaced.",
+            "Choose other hosts. Or, if no client needs that cluster,",
+        ),
+    };
+    let commands = keys.iter().filter_map(|key| {
+        let id = &state.host(key)?.owner.as_ref()?.id;
+        Some(format!("\n  ssh {} {}", host(key), names::leave_command(&names::owner(name), id)))
+    });
+    problems
+        .error(
+            NODES,
+            format!("{what} {name} is on {}", keys.iter().map(host).collect::<Vec<_>>().join(", ")),
+            format!("{cause} Nothing was changed."),
+        )
+        .hint(format!(
+            "{condition} remove it from each host, which moves its data aside, and apply again:{}",
+            commands.collect::<String>()
+        ));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            change::Desired,
+            fixture::{desired, etcd_mut, host, host_mut, key, lose, observed},
+            preflight::check,
+        },
+        lifecycle::{check::Stage, on_hosts::OnHosts as _},
+        observation::observed::Observed,
+    };
+
+    /// The cluster after its recovery on the hosts 10.0.2.x.
+    fn recovered(incarnation: u32) -> Desired {
+        desired(3).with(|next| {
+            next.incarnation = incarnation;
+            for (key, node) in &mut next.nodes {
+                node.host = format!("10.0.2.{key}");
+                node.address = node.host.parse().expect("an address");
+            }
+        })
+    }
+
+    /// The errors of a change to the original hosts, which have `found`.
+    fn errors(before: &Desired, found: Observed) -> String {
+        let configured = desired(3).succeeding(before);
+        let view = View {
+            before: Some(before.clone()),
+            known: observed(before),
+            joining: configured.joining(before),
+            ..View::of(configured, found)
+        };
+        let errors = check(Stage::Change, &view).errors();
+        errors
+            .iter()
+            .map(|error| format!("{}: {}", error.summary, error.hint))
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+
+    #[test]
+    fn nodes_move_only_to_hosts_with_the_same_incarnation() {
+        let found = |incarnation| observed(&desired(3).with(|next| next.incarnation = incarnation));
+        let earlier = errors(&recovered(2), found(1));
+        assert!(earlier.starts_with("A superseded cluster k8s is on 10.0.1.11, 10."), "{earlier}");
+        let command = "ssh 10.0.1.13 sudo /opt/etcd-node/current/etcd-node leave etcd_cluster/k8s";
+        assert!(earlier.ends_with(&format!("{command} {}", desired(3).id)), "{earlier}");
+        assert!(errors(&recovered(2), found(3)).starts_with("A later recovery"));
+        assert_eq!(errors(&recovered(2), found(2)), "");
+    }
+
+    #[test]
+    fn a_recovery_without_an_incarnation_is_recognized_by_either_id() {
+        let (mut found, without_state) =
+            (observed(&desired(3)), recovered(1).with(|next| next.id = "b".into()));
+        assert!(errors(&without_state, found.clone()).ends_with(&desired(3).id));
+        etcd_mut(&mut found, "2").cluster_id += 1;
+        assert!(errors(&recovered(1), found).starts_with("Another cluster k8s is on 10.0.1.12:"));
+    }
+
+    #[test]
+    fn members_that_missed_a_recovery_are_refused_only_without_a_recovered_one() {
+        let (forced, mut found) =
+            (desired(3).with(|next| next.incarnation = 2), observed(&desired(3)));
+        *host_mut(&mut found, "1") = host(&forced, &key("1"));
+        assert_eq!(errors(&forced, found.clone()), "");
+        lose(&mut found, "1");
+        assert!(errors(&forced, found).contains("serve data from before its recovery"));
+    }
+}
