@@ -33,7 +33,7 @@ pub use blocker::{Blocker, Discard, Location, Misplaced, Obstacle, Split, Unsafe
 pub use change::ca_rotation::{Overlap, QuorumExceptions};
 pub use change::former::{Former, FormerPlace};
 pub use change::operation::Operation;
-pub use change::{Change, Desired};
+pub use change::{Change, Desired, Predecessor};
 pub use formats::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_drain, tolerates_short_drain};
@@ -89,7 +89,7 @@ pub use state::inputs::manifest::{Manifest, discard_command};
 pub use state::inputs::origin::{Origin, Pair};
 pub use state::inputs::versions::downgrade_blocks_start;
 pub use state::interrupted_join::{added, notes_before};
-pub use state::lineage::{incarnation, lineage, next_incarnation};
+pub use state::lineage::{incarnation, lineage, next_incarnation, unsaved_recovery};
 pub(crate) use state::network::reachability::blocked_ports;
 pub use state::network::reachability::{
     client_ports, cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,

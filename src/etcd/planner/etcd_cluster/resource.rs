@@ -20,6 +20,7 @@ use crate::{
         spec::{adoption::Adoption, trust::Trust},
         state::{
             cluster::ClusterState,
+            lineage::{has_unfinished_recovery, recovering},
             status::{Unavailable, status, unavailable},
         },
         steady::is_same,
@@ -30,7 +31,7 @@ use crate::{
         on_hosts::{OnHosts, Outlook, PartialUpdate},
     },
     name::{Name, NodeKey},
-    observation::observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
 };
 
 impl OnHosts for Desired {
@@ -75,7 +76,11 @@ impl OnHosts for Desired {
     }
 
     fn recreated(&self, desired: &Self, known: &Observed) -> Option<Self> {
-        total_loss::is_accepted(self, desired, known).then(|| desired.clone().with_lineage_of(self))
+        total_loss::is_accepted(self, desired, known).then(|| recovering(desired, self))
+    }
+
+    fn is_on(&self, host: &HostFacts) -> bool {
+        host.owner.is_some() && !has_unfinished_recovery(host, self.identity())
     }
 
     fn is_split(&self, desired: &Self) -> bool {

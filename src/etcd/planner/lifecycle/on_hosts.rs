@@ -17,7 +17,10 @@ use crate::{
         meaning::Meaning,
     },
     name::{Name, NodeKey},
-    observation::{facts::Fact, observed::Observed},
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
     pki::renewal::TIMER_HELPER,
 };
 
@@ -77,6 +80,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// and `known` does not contradict that.
     fn recreated(&self, _desired: &Self, _known: &Observed) -> Option<Self> {
         None
+    }
+
+    /// Whether a host has the resource. An unfinished attempt to create it again does not count.
+    fn is_on(&self, host: &HostFacts) -> bool {
+        host.owner.is_some()
     }
 
     /// Whether the change to `desired` takes several updates, whose order depends on what the hosts
@@ -372,7 +380,7 @@ pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
 
 /// The labels of the nodes whose hosts still have the resource.
 pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<String> {
-    let has_it = |key: &&NodeKey| observed.host(key).is_some_and(|host| host.owner.is_some());
+    let has_it = |key: &&NodeKey| observed.host(key).is_some_and(|host| before.is_on(host));
     before.nodes().keys().filter(has_it).map(|key| before.label(key)).collect()
 }
 

@@ -23,7 +23,9 @@ use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use model::{Attr, AttributeName, Problems};
 use planner::{
-    etcd_cluster::{Answers, Config, Desired, View, backup_to_restore, incarnation, names},
+    etcd_cluster::{
+        Answers, Config, Desired, View, backup_to_restore, incarnation, names, unsaved_recovery,
+    },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -130,6 +132,12 @@ impl Kind for EtcdCluster {
         if state.incarnation.is_unknown() {
             let number = i64::from(incarnation(desired, observed));
             state.incarnation = Some(number).filter(|number| *number > 1).into();
+            // With the source of an earlier recovery, the incarnations since would count as drills.
+            if let Some(restored) =
+                unsaved_recovery(desired, observed).and_then(|found| found.restored)
+            {
+                state.restored_from = restored.backup.into();
+            }
         }
         if state.restored_from.is_unknown() {
             let restore = desired.restore.as_ref();

@@ -92,6 +92,10 @@ impl<K: Kind> Machines<K> {
                     machines.known.replace_machine(key, fact.clone());
                 }
                 NodeIdentity::Rebuilt => machines.known.replace_machine(key, fact.clone()),
+                // It was rebuilt, and a recovery on it has failed.
+                NodeIdentity::Same if fact.known().is_some_and(|host| !before.is_on(host)) => {
+                    machines.known.replace_machine(key, fact.clone());
+                }
                 NodeIdentity::Same | NodeIdentity::Unknown
                     if change.meaning().is_replaced && was.host == now.host =>
                 {

@@ -8,7 +8,7 @@ use planner::{
         clock,
         on_hosts::{OnHosts, View},
     },
-    observation::observed::Observed,
+    observation::{facts::Fact, observed::Observed},
 };
 use runtime::setup::{not_read, ready};
 use tf_plugin::provider::{Current, Outcome};
@@ -43,7 +43,10 @@ pub(super) async fn read<K: Kind>(
     let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
     let period_ms = started_ms..=now_ms();
-    session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
+    // The next apply resumes an unfinished recovery from its journal.
+    if facts.values().filter_map(Fact::known).any(|host| desired.is_on(host)) {
+        session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
+    }
     let what = titled::<K::Desired>(desired.name().as_str());
     let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
     let before = Observed::load(&current.private).ok().flatten();

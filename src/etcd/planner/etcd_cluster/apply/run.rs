@@ -20,6 +20,7 @@ use crate::{
         state::{cluster::ClusterState, hosts::machines::wrong_machine, status::status},
         step::Step,
     },
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
 };
@@ -175,7 +176,7 @@ impl Run {
         let mut hosts = observed.hosts.values().filter_map(Fact::known);
         let is_known = hosts.any(|host| {
             let owner = host.owner.as_ref();
-            owner.is_some_and(|owner| owner.id == desired.id)
+            owner.is_some_and(|owner| owner.id == desired.id) && desired.is_on(host)
         });
         if self.announced.is_some() && !is_known {
             return refuse(

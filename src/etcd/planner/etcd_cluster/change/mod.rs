@@ -15,6 +15,7 @@ use model::Problems;
 use semver::Version;
 
 use crate::{
+    backup::Lineage,
     etcd_cluster::{
         change::{
             ca_rotation::{Overlap, QuorumExceptions},
@@ -37,7 +38,7 @@ use crate::{
 pub struct Desired {
     /// What is configured. Its fields are also reachable through `Deref`.
     pub spec: Spec,
-    /// Empty for a creation, and for a cluster that is only inspected.
+    /// A creation has only a predecessor. Empty for a cluster that is only inspected.
     pub change: Change,
 }
 
@@ -87,6 +88,17 @@ pub struct Change {
     pub operation: Option<Operation>,
     /// The nodes on which this run has completed that operation.
     pub completed_nodes: BTreeSet<NodeKey>,
+    /// The lost cluster that a creation recovers.
+    pub predecessor: Option<Predecessor>,
+}
+
+/// What the state knows about a lost cluster. It is empty without a state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Predecessor {
+    /// It selects the data and the users to restore, in the plan and in every step.
+    pub lineage: Lineage,
+    /// The hosts that it has lost.
+    pub hosts: Vec<String>,
 }
 
 impl Deref for Desired {

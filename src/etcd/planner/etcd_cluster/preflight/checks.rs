@@ -21,7 +21,7 @@ use crate::{
             hosts::{
                 data_directories,
                 lost_ledger::{cleanup_command, forgotten, orphaned},
-                total_loss,
+                superseded, total_loss,
                 unapplied::check_any_host_observed,
                 user::check_user,
             },
@@ -135,7 +135,9 @@ pub(super) fn unfinished_creation(view: &View, state: &ClusterState<'_>, problem
 }
 
 pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    admit(state, view.own_id(), problems);
+    if !superseded::refuses_recovery(state, problems) {
+        admit(state, view.own_id(), problems);
+    }
 }
 
 pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {

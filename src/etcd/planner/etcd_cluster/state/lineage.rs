@@ -4,7 +4,10 @@ use formats::identity::{ClusterIdentity, Relation};
 
 use crate::{
     backup::{BackupName, Lineage, delta::RecoveryTarget},
-    etcd_cluster::{change::Desired, state::inputs::manifest::Manifest},
+    etcd_cluster::{
+        change::{Desired, Predecessor},
+        state::inputs::manifest::Manifest,
+    },
     observation::{facts::HostFacts, observed::Observed},
 };
 
@@ -16,23 +19,58 @@ pub(crate) fn relation(host: &HostFacts, cluster: ClusterIdentity<'_>) -> Option
     Some(ClusterIdentity { id, incarnation }.relative_to(cluster))
 }
 
-/// The highest incarnation that the state or a host knows.
+/// Whether a host only has what a recovery of `lost` has installed before its first quorum.
+pub(crate) fn has_unfinished_recovery(host: &HostFacts, lost: ClusterIdentity<'_>) -> bool {
+    host.journal.as_ref().is_some_and(|journal| journal.id == lost.id)
+        && Manifest::on(host).is_none_or(|manifest| {
+            !manifest.bootstrapped && manifest.identity().relative_to(lost) == Relation::Later
+        })
+}
+
+/// The manifests of the incarnations after that of the state, latest last.
+fn later_manifests(desired: &Desired, observed: &Observed) -> Vec<Manifest> {
+    let mut found: Vec<_> =
+        observed.hosts.keys().filter_map(|key| observed.manifest(key)).collect();
+    found.retain(|manifest| manifest.identity().relative_to(desired.identity()) == Relation::Later);
+    found.sort_by_key(|manifest| manifest.incarnation);
+    found
+}
+
+/// The manifest of the latest recovery that has reached quorum, if the state lacks it.
+pub fn unsaved_recovery(desired: &Desired, observed: &Observed) -> Option<Manifest> {
+    later_manifests(desired, observed).into_iter().rfind(|manifest| manifest.bootstrapped)
+}
+
+/// The current incarnation, according to the state and its hosts.
 pub fn incarnation(desired: &Desired, observed: &Observed) -> u32 {
-    let manifests = observed.hosts.keys().filter_map(|key| observed.manifest(key));
-    let own = manifests.filter(|manifest| manifest.id == desired.id);
-    own.filter_map(|manifest| manifest.incarnation).fold(desired.incarnation, u32::max)
+    let unsaved = unsaved_recovery(desired, observed);
+    unsaved.and_then(|manifest| manifest.incarnation).unwrap_or(desired.incarnation)
+}
+
+/// `desired` as the recovery of `lost`.
+pub(crate) fn recovering(desired: &Desired, lost: &Desired) -> Desired {
+    let predecessor = Predecessor {
+        lineage: lineage(lost, &Observed::default()),
+        hosts: lost.nodes.values().map(|node| node.host.clone()).collect(),
+    };
+    desired.with(|next| next.change.predecessor = Some(predecessor)).with_lineage_of(lost)
 }
 
 /// The incarnation of a recovery on new hosts. `listed` is the highest one in the bucket. A resumed
 /// recovery keeps the one that its hosts have.
 pub fn next_incarnation(desired: &Desired, observed: &Observed, listed: u32) -> u32 {
-    let resumed = Some(incarnation(desired, observed)).filter(|own| *own > desired.incarnation);
+    let resumed =
+        later_manifests(desired, observed).pop().and_then(|manifest| manifest.incarnation);
     resumed.unwrap_or_else(|| desired.incarnation.max(listed).saturating_add(1))
 }
 
 /// The known ancestors are the cluster that it was last restored from, and the first one of the
-/// line, whose ID every descendant inherits as its certificate scope.
+/// line, whose ID every descendant inherits as its certificate scope. A recovery uses the lineage
+/// of the lost cluster, whatever it has recorded on its own hosts.
 pub fn lineage(desired: &Desired, observed: &Observed) -> Lineage {
+    if let Some(predecessor) = &desired.change.predecessor {
+        return predecessor.lineage.clone();
+    }
     let source = desired.restored_from.as_deref();
     let source = source.and_then(|from| BackupName::parse(RecoveryTarget::split(from).0));
     let parent = source.as_ref().map(|(name, _)| name.history().id.to_owned());
@@ -60,6 +98,16 @@ mod tests {
         assert_eq!([1, 4].map(|listed| next_incarnation(&state, &empty, listed)), [3, 5]);
         let resumed = observed(&state.with(|next| next.incarnation = 3));
         assert_eq!(next_incarnation(&state, &resumed, 3), 3);
+    }
+
+    #[test]
+    fn a_repeated_second_recovery_selects_with_the_lineage_of_the_lost_cluster() {
+        let lost = desired(3).with(|next| {
+            next.restored_from = Some(format!("2026/12/20261221T093000Z-{}-k8s.db.age", next.id));
+            next.incarnation = 2;
+        });
+        let attempt = recovering(&desired(3), &lost).with(|next| next.incarnation = 3);
+        assert_eq!(lineage(&attempt, &observed(&attempt)), lineage(&lost, &observed(&lost)));
     }
 
     #[test]

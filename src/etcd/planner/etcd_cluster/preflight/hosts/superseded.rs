@@ -63,6 +63,15 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut
     }
 }
 
+/// Refuses a recovery on hosts that an earlier recovery has left behind, and returns whether it did.
+pub(crate) fn refuses_recovery(state: &ClusterState<'_>, problems: &mut Problems) -> bool {
+    let Some(lost) = &state.desired.change.predecessor else { return false };
+    let found = |key| relation(state.host(key)?, lost.lineage.identity());
+    let keys: Vec<_> = state.nodes().filter(|key| found(key) == Some(Relation::Earlier)).collect();
+    refuse(state, &keys, Relation::Earlier, problems);
+    !keys.is_empty()
+}
+
 /// Releases before 0.5.0 recorded no incarnation, but a restore has always changed etcd's own
 /// cluster ID.
 fn serves_other_data(view: &View, state: &ClusterState<'_>, key: &NodeKey) -> bool {
@@ -72,7 +81,7 @@ fn serves_other_data(view: &View, state: &ClusterState<'_>, key: &NodeKey) -> bo
 }
 
 /// Refuses to put members on the hosts of `keys`, whose cluster has this `relation` to the state's.
-pub(crate) fn refuse(
+fn refuse(
     state: &ClusterState<'_>,
     keys: &[&NodeKey],
     relation: Relation,
@@ -126,6 +135,7 @@ mod tests {
             change::Desired,
             fixture::{desired, etcd_mut, host, host_mut, key, lose, observed},
             preflight::check,
+            state::lineage::recovering,
         },
         lifecycle::{check::Stage, on_hosts::OnHosts as _},
         observation::observed::Observed,
@@ -177,6 +187,13 @@ mod tests {
         assert!(errors(&without_state, found.clone()).ends_with(&desired(3).id));
         etcd_mut(&mut found, "2").cluster_id += 1;
         assert!(errors(&recovered(1), found).starts_with("Another cluster k8s is on 10.0.1.12:"));
+    }
+
+    #[test]
+    fn a_second_recovery_is_refused_on_the_hosts_from_before_the_first() {
+        let view = View::of(recovering(&desired(3), &recovered(2)), observed(&desired(3)));
+        let errors = check(Stage::PlanCreation, &view).errors().0;
+        assert!(errors.len() == 1 && errors[0].summary.starts_with("A superseded"), "{errors:?}");
     }
 
     #[test]

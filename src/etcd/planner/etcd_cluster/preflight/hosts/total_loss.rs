@@ -12,8 +12,8 @@ use crate::{
 };
 
 /// Whether every host answers, and none has the cluster.
-fn is_wiped(known: &Observed) -> bool {
-    !known.hosts.is_empty() && known.is_gone()
+fn is_wiped(before: &Desired, known: &Observed) -> bool {
+    before.nodes.keys().all(|key| known.host(key).is_some_and(|host| !before.is_on(host)))
 }
 
 /// Whether a backup is to replace all nodes of `before`.
@@ -24,9 +24,9 @@ fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
         return false;
     };
     let leaving = before.leaving(desired);
-    let is_empty = |key| known.host(key).is_some_and(|host| host.owner.is_none());
+    let is_empty = |key| known.host(key).is_some_and(|host| !before.is_on(host));
     let is_lost = |key| restore.is_lost(key) && (leaving.contains(key) || is_empty(key));
-    before.name == desired.name && (is_wiped(known) || before.nodes.keys().all(is_lost))
+    before.name == desired.name && (is_wiped(before, known) || before.nodes.keys().all(is_lost))
 }
 
 /// A block that remains from an earlier recovery is no consent to another one.
@@ -64,7 +64,7 @@ pub(crate) fn check(
                 "If the hosts are only unreachable, make them reachable first. If they are lost, \
                  check from and to_time, and confirm the recovery with a new restore.trigger.",
             );
-    } else if is_wiped(known) {
+    } else if is_wiped(before, known) {
         problems
             .error(
                 NODES,

@@ -87,6 +87,7 @@ pub(crate) fn identified(state: &ClusterState<'_>, id: String) -> Desired {
     };
     state.desired.with(|next| {
         next.id = id;
+        next.change.predecessor.get_or_insert_default();
         next.certificate_scope = certificate_scope.filter(|scope| is_scope(scope));
     })
 }
