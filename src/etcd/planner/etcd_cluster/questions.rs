@@ -32,6 +32,8 @@ pub enum Question {
     Places,
     /// [`Answers::disks`].
     Disks,
+    /// [`Answers::registered`], which a creation always asks for.
+    Registration,
 }
 
 /// The results of the questions, and of other probes that only clusters need. `None` was not asked.
@@ -45,7 +47,7 @@ pub struct Answers {
     pub places: Option<Observed>,
     /// The directories that members will use.
     pub disks: Option<Observed>,
-    /// The holder of a new cluster's name at its CA.
+    /// The holder of the cluster's name at its CA.
     pub registered: Option<Registered>,
     /// The certificates above those of the members, as far as they are known.
     pub authorities: Vec<Certificate>,
@@ -87,6 +89,10 @@ pub fn questions(stage: Stage, view: &View) -> Vec<Question> {
             changes(|was, now| was.ports() != now.ports() || !now.change.former_places.is_empty()),
         ),
         (Question::Disks, changes(|was, now| was.disks != now.disks)),
+        (
+            Question::Registration,
+            stage == Stage::PlanChange && !view.known.hosts.is_empty() && view.known.is_gone(),
+        ),
     ];
     table.into_iter().filter_map(|(question, is_asked)| is_asked.then_some(question)).collect()
 }

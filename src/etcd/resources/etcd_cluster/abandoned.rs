@@ -72,27 +72,35 @@ async fn records(hosts: &Hosts, desired: &Desired) -> (Facts, Vec<HostError>) {
     observe_hosts(hosts, &owner, PROBE_TIMEOUT, request).await
 }
 
-/// The hosts of a registered cluster that still have it, or that answer and cannot be inspected.
-/// Those of `successor` are left to the checks of its creation, which has their SSH settings.
-pub(super) async fn survivors(
+/// Returns the hosts of a registered cluster that still have it, or that answer and cannot be
+/// inspected; and then those that are unreachable. The hosts of `successor` and of its state are
+/// left to the checks that have their SSH settings.
+pub(super) async fn probe_hosts(
     context: &Arc<Context>,
     consumer: &Consumer,
     successor: &Desired,
-) -> Vec<String> {
-    let Some((_, target)) = registered(context, consumer) else {
-        return Vec::new();
-    };
-    let (facts, failures) = records(&target.hosts, &target.desired).await;
-    let observed = Observed::of(facts);
-    let has_it = |key| observed.host(key)?.owner.as_ref().filter(|owner| owner.id == consumer.id);
+) -> (Vec<String>, Vec<String>) {
+    let (mut survivors, mut unreachable) = (Vec::new(), Vec::new());
+    let Some((state, _)) = registered(context, consumer) else { return (survivors, unreachable) };
+    let lost = successor.change.predecessor.iter().flat_map(|lost| &lost.hosts);
+    let known: Vec<&String> = successor.nodes.values().map(|node| &node.host).chain(lost).collect();
+    let mut nodes = state.common.nodes.entries;
+    nodes.retain(|_, node| !known.contains(&&node.host));
+    let Ok(hosts) = Hosts::new(context, &nodes) else { return (survivors, unreachable) };
+    let (facts, failures) = records(&hosts, successor).await;
     let refuses =
         |key| failures.iter().any(|error| error.key() == Some(key) && !error.is_unreachable());
-    let is_reused = |host: &str| successor.nodes.values().any(|node| node.host == host);
-    let nodes = target.desired.nodes.iter();
-    nodes
-        .filter(|(key, node)| has_it(key).is_some() || (refuses(key) && !is_reused(&node.host)))
-        .map(|(_, node)| node.host.clone())
-        .collect()
+    for (key, fact) in &facts {
+        let group = match fact.known() {
+            Some(host) if host.owner.as_ref().is_none_or(|owner| owner.id != consumer.id) => {
+                continue;
+            }
+            None if !refuses(key) => &mut unreachable,
+            _ => &mut survivors,
+        };
+        group.push(nodes[key.as_str()].host.clone());
+    }
+    (survivors, unreachable)
 }
 
 /// Whether a cluster has moved to another CA without deregistering from this one.

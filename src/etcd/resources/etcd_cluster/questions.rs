@@ -46,6 +46,9 @@ pub(super) async fn query(
     for question in questions(stage, view) {
         match question {
             Question::Releases => offered(target, &view.observed.hosts, diagnostics).await,
+            Question::Registration => {
+                view.answers.registered = registered(target, diagnostics).await;
+            }
             Question::Leftovers => query_leftovers(target, view).await,
             Question::Access => {
                 let request = |_: &_| observe::access(desired.options.token_files(), &desired.user);
@@ -68,8 +71,8 @@ pub(super) async fn query(
     }
 }
 
-/// Queries the CA's register before a creation. If the CA does not respond, signing fails too and
-/// reports the cause.
+/// Queries the CA's register for a cluster that is new or seems lost. If the CA does not respond,
+/// signing fails too and reports the cause.
 pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
     let (mut answers, mut warnings) = (Answers::default(), Problems::new());
     // A CA that does not exist yet has no consumers.
@@ -109,12 +112,13 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Opt
         None
     })?;
     let declares_loss = desired.restore.iter().any(|restore| !restore.lost_nodes.is_empty());
-    let survivors = if declares_loss && known.id != desired.id {
-        Box::pin(abandoned::survivors(target.ca.context(), &known, desired)).await
+    let (survivors, unreachable) = if declares_loss || known.id == desired.id {
+        Box::pin(abandoned::probe_hosts(target.ca.context(), &known, desired)).await
     } else {
-        Vec::new()
+        (Vec::new(), Vec::new())
     };
-    Some(Registered { nodes: certify::node_keys(&known.record), id: known.id, host, survivors })
+    let nodes = certify::node_keys(&known.record);
+    Some(Registered { id: known.id, host, nodes, survivors, unreachable })
 }
 
 /// Queries the members left by an earlier creation, on the ports that it used.

@@ -11,9 +11,14 @@ use runtime::diagnostics::ToProblem;
 
 use crate::{clock::now_ms, remote::hosts::Hosts};
 
+/// Whether `deletion_protection` is enabled, as it is by default.
+pub(crate) fn is_protected(protection: &Attr<bool>) -> bool {
+    *protection != false.into()
+}
+
 /// Returns an error if `deletion_protection` is enabled.
 pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str) -> Problems {
-    if *protection == false.into() {
+    if !is_protected(protection) {
         return Problems::new();
     }
     let name = name.or_default();

@@ -41,6 +41,11 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -
     // The removal itself reports problems with the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
         diagnostics.extend(K::plan_removal(&context, &target).await);
+        if !known.hosts.is_empty() && known.is_gone() {
+            let (answers, _) = K::query_early(&target, Stage::Removal).await;
+            let view = View { answers, ..View::of(target.desired, known) };
+            diagnostics.extend(K::Desired::check(Stage::Removal, &view));
+        }
     }
     diagnostics
 }

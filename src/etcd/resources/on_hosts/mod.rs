@@ -155,7 +155,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Runs the queries before a creation that need no facts, concurrently with the observation of
-    /// its hosts.
+    /// its hosts. A refresh runs them if the resource is on none of its hosts.
     async fn query_early(
         _target: &Target<Self::Desired>,
         _stage: Stage,

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     clock::now_ms,
     context::Setup,
-    lifecycle::{creation, outcome::present},
+    lifecycle::{creation, deletion::is_protected, outcome::present},
     remote::session,
 };
 
@@ -59,8 +59,11 @@ pub(super) async fn read<K: Kind>(
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }
-    let is_kept = K::Desired::HOLDS_DATA && current.state.common().deletion_protection.is_true();
-    let is_gone = K::Desired::MAY_DISAPPEAR && view.observed.is_gone();
+    let is_kept =
+        K::Desired::HOLDS_DATA && is_protected(&current.state.common().deletion_protection);
+    let is_gone = K::Desired::MAY_DISAPPEAR
+        && view.observed.is_gone()
+        && !desired.may_have_moved(&K::query_early(&target, Stage::Read).await.0);
     if is_gone {
         // An interrupted removal may not have notified related resources, and no destroy follows.
         diagnostics.extend(K::after_removal(&target).await);

@@ -23,6 +23,7 @@ use crate::{
                 lost_ledger::{cleanup_command, forgotten, orphaned},
                 superseded, total_loss,
                 unapplied::check_any_host_observed,
+                unsaved_move,
                 user::check_user,
             },
             new_cluster::{
@@ -40,7 +41,10 @@ use crate::{
         },
         takeover,
     },
-    lifecycle::{creation, on_hosts},
+    lifecycle::{
+        creation,
+        on_hosts::{self, OnHosts as _},
+    },
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -63,7 +67,6 @@ pub(super) fn allowed_changes(view: &View, state: &ClusterState<'_>, problems: &
     if let Some(before) = &view.before {
         let known = &ClusterState::new(&view.desired, &view.known);
         refuse(before, &view.desired, problems);
-        total_loss::check(before, &view.desired, &view.known, problems);
         readdress::refuse_other_members(before, known, problems);
         migration::check_change(before, &view.desired, problems);
         migration::check_confirmation(state, problems);
@@ -73,6 +76,23 @@ pub(super) fn allowed_changes(view: &View, state: &ClusterState<'_>, problems: &
         if before.nodes.keys().any(|key| state.origin(key).is_none()) {
             data_directories::refuse(before, &view.desired, view.connection_changed, problems);
         }
+    }
+}
+
+/// A cluster that is on none of the hosts in its state may have moved, or be lost.
+pub(super) fn lost_cluster(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    // The configuration of an unsaved move leads to the cluster, and brings the state up to date.
+    let is_found = view.known.is_gone() && state.is_bootstrapped();
+    let mut registered = view.answers.registered.iter();
+    if !is_found && !registered.any(|found| unsaved_move::refuses(&view.desired, found, problems)) {
+        total_loss::check(before, &view.desired, &view.known, problems);
+    }
+}
+
+pub(super) fn moved_cluster(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(registered) = &view.answers.registered {
+        unsaved_move::refuses(&view.desired, registered, problems);
     }
 }
 
@@ -148,7 +168,7 @@ pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, proble
 }
 
 pub(super) fn planned_registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    if state.hosts().next().is_some() {
+    if state.hosts().next().is_some() || view.desired.may_have_moved(&view.answers) {
         registration(view, state, problems);
         return;
     }

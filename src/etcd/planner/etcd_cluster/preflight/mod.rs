@@ -53,6 +53,7 @@ const CHECKS: &[Row<Find>] = &[
     row(PLANS, announcement::announce),
     row(PLANS, checks::certificates_and_tokens),
     row(&[Stage::PlanChange], checks::allowed_changes),
+    row(&[Stage::PlanChange], checks::lost_cluster),
     row(&[Stage::PlanCreation, Stage::Creation, Stage::PlanChange], checks::backup_to_restore),
     // Not at plan time, because the same apply may create the new machine. Recovery from quorum
     // loss has no working node to lose.
@@ -79,6 +80,8 @@ const CHECKS: &[Row<Find>] = &[
     row(CREATIONS, leftovers::check_leftovers),
     // A missing ledger is reported before any other finding about the hosts.
     row(&[Stage::Read, Stage::Removal], checks::lost_ledger),
+    // A destroy would remove the running cluster from its CA's register.
+    row(&[Stage::Removal], checks::moved_cluster),
     row(&[Stage::Read, Stage::PlanChange, Stage::Change], checks::unmanaged_data),
     row(&[Stage::Read, Stage::Change], checks::other_cluster),
     // A plan only rechecks machines if a host is new or its route changed. The refresh has checked
@@ -146,6 +149,7 @@ mod tests {
     fn registered_name_fails_only_the_apply_while_no_host_is_observed() {
         let unreachable = |view: &mut View| {
             view.answers.registered = Some(new_cluster::admission::Registered {
+                unreachable: Vec::new(),
                 id: "unfinished".to_owned(),
                 host: "10.0.1.10".to_owned(),
                 nodes: Vec::new(),

@@ -7,4 +7,5 @@ pub(crate) mod machine_loss;
 pub(crate) mod superseded;
 pub(crate) mod total_loss;
 pub(crate) mod unapplied;
+pub(crate) mod unsaved_move;
 pub(crate) mod user;

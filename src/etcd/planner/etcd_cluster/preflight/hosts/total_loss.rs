@@ -69,12 +69,14 @@ pub(crate) fn check(
             .error(
                 NODES,
                 format!("Cluster {name} is no longer on any of its hosts"),
-                "They were probably reinstalled. The cluster has deletion_protection, so it is not \
-                 created again without its data. Nothing was changed.",
+                "They were probably reinstalled. It is not created again without its data. Nothing \
+                 was changed.",
             )
             .hint(
                 "To recover the data, add a restore block with from = \"latest\". To start with an \
-                 empty cluster, or to give it up, remove it from the state with `tofu state rm`.",
+                 empty cluster, or to give it up, remove it from the state with `tofu state rm`. \
+                 If an apply that this state lacks has moved it, put its current hosts into nodes \
+                 instead.",
             );
     }
 }

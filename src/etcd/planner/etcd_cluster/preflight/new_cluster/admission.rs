@@ -16,7 +16,7 @@ use crate::{
         change::{Desired, nodes::staying},
         names,
         preflight::{
-            hosts::{loopback, user::check_user},
+            hosts::{loopback, unsaved_move, user::check_user},
             new_cluster::remains::is_leftover_member,
         },
         render::files::{InitialState, files},
@@ -103,7 +103,7 @@ pub(crate) fn admit_readdressed(
 }
 
 /// A cluster's entry in the consumer registry of a CA.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Registered {
     /// ID of the cluster that owns the name.
     pub id: String,
@@ -112,8 +112,23 @@ pub struct Registered {
     /// Node keys of that cluster.
     pub nodes: Vec<String>,
     /// The hosts that still have that cluster, or that answer and cannot be inspected. They are
-    /// probed only for a restore that declares nodes lost.
+    /// probed only if the cluster seems lost, and if the state does not list them.
     pub survivors: Vec<String>,
+    /// The probed hosts that did not answer.
+    pub unreachable: Vec<String>,
+}
+
+impl Registered {
+    /// Whether it is the cluster of `desired`, and may run on hosts that its state does not list.
+    pub(crate) fn has_other_hosts(&self, desired: &Desired) -> bool {
+        self.id == desired.id && !(self.survivors.is_empty() && self.unreachable.is_empty())
+    }
+
+    /// Whether `restore.gone_nodes` lists all of its nodes.
+    pub(crate) fn is_declared_lost(&self, desired: &Desired) -> bool {
+        let lost_nodes = desired.restore.as_ref().map_or(&[][..], |restore| &restore.lost_nodes);
+        !lost_nodes.is_empty() && self.nodes.iter().all(|node| lost_nodes.contains(node))
+    }
 }
 
 /// Refuses a name that another cluster has registered with the same CA. Without this check, the CA
@@ -126,6 +141,10 @@ pub(crate) fn check_name(
     problems: &mut Problems,
 ) {
     let desired = state.desired;
+    if registered.id == desired.id {
+        unsaved_move::refuses(desired, registered, problems);
+        return;
+    }
     let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
     if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
         return;
@@ -153,8 +172,7 @@ pub(crate) fn check_name(
     }
     // A restore may be a test next to a live cluster, so the user must declare all of its nodes
     // lost.
-    let lost_nodes = desired.restore.as_ref().map_or(&[][..], |restore| &restore.lost_nodes);
-    if !lost_nodes.is_empty() && registered.nodes.iter().all(|node| lost_nodes.contains(node)) {
+    if registered.is_declared_lost(desired) {
         return;
     }
     problems

@@ -132,6 +132,7 @@ fn refuses_a_name_registered_to_another_cluster() {
     let (desired, observed) = (desired(3), observed(&desired(3)));
     let refused = |observed: &Observed, id: Option<&str>, registered: &str| {
         let registered = Registered {
+            unreachable: Vec::new(),
             nodes: vec!["1".to_owned()],
             id: registered.to_owned(),
             host: "10.0.1.10".to_owned(),
