@@ -1,5 +1,8 @@
 //! What can be restored from the folders of a cluster's name in a store.
 
+mod histories;
+mod remarks;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
@@ -9,10 +12,7 @@ use super::{
     name::BackupName,
     retention::{Rehearsed, complete, rehearsed},
 };
-use crate::{
-    identity::{ClusterIdentity, Relation},
-    timestamp::rfc3339,
-};
+use crate::identity::{ClusterIdentity, Relation};
 
 /// By how much the clock of a host may be ahead of the store's.
 const MAX_SKEW_S: i64 = 3600;
@@ -116,46 +116,6 @@ impl Catalogue {
     /// reverse is normal in a copied bucket.
     fn is_postdated(&self, name: &BackupName) -> bool {
         self.written_s(name).is_some_and(|written_s| name.taken_s > written_s + MAX_SKEW_S)
-    }
-
-    /// When each history started: at its marker or its oldest snapshot, whichever is earlier.
-    fn starts(&self) -> BTreeMap<ClusterIdentity<'_>, i64> {
-        let markers = self.files.iter().filter_map(|file| {
-            Some((
-                ClusterIdentity::of_marker(&file.path)?,
-                Some(file.written_s).filter(|at_s| *at_s > 0),
-            ))
-        });
-        let snapshots = self.snapshots.iter().map(|name| (name.history(), Some(name.taken_s)));
-        let mut starts = BTreeMap::new();
-        for (history, at_s) in markers.chain(snapshots) {
-            let earliest_s = starts.entry(history).or_insert(i64::MAX);
-            *earliest_s = at_s.unwrap_or(i64::MAX).min(*earliest_s);
-        }
-        starts
-    }
-
-    /// The highest incarnation of a cluster that has a marker or a snapshot.
-    pub fn incarnation(&self, id: &str) -> u32 {
-        let histories = self.starts().into_keys().filter(|history| history.id == id);
-        histories.map(|history| history.incarnation).max().unwrap_or(1)
-    }
-
-    /// The histories of a lineage, latest first, each with the time at which the next one started.
-    /// What it has from then on was written by a superseded cluster.
-    fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
-        let (starts, mut histories, mut end_s) = (self.starts(), Vec::new(), i64::MAX);
-        for id in lineage.ids() {
-            let is_own =
-                |history: &ClusterIdentity<'_>| history.id == id && lineage.includes(*history);
-            for (history, first_s) in starts.iter().rev().filter(|(history, _)| is_own(history)) {
-                if histories.iter().all(|(listed, _)| listed != history) {
-                    histories.push((*history, end_s));
-                    end_s = end_s.min(*first_s);
-                }
-            }
-        }
-        histories
     }
 
     /// Only the snapshots and deltas that lead to the present cluster of a lineage. It has no
@@ -274,76 +234,6 @@ impl Catalogue {
         let latest = self.filtered(|other, _| other == history).any(RecoveryTarget::Latest);
         let reached_s = latest.map_or(0, |choice| choice.at_s());
         self.chains.newest_delta_s(history).filter(|at_s| *at_s > reached_s)
-    }
-
-    /// Sentences for a plan: whose backup a choice is, and what the store has beyond it.
-    pub fn remarks(&self, lineage: &Lineage, choice: &Choice) -> Vec<String> {
-        let (history, mut sentences) = (choice.snapshot.history(), Vec::new());
-        let time = |at_s: i64| rfc3339(at_s.saturating_mul(1000));
-        let current = self.of(&Lineage::latest_of(history.id));
-        if !lineage.id.is_empty() && history.id != lineage.id {
-            let is_ancestor = lineage.ids().any(|id| id == history.id);
-            let relation =
-                if is_ancestor { "descends from" } else { "is not known to descend from" };
-            sentences.push(format!(
-                "The backup is from another cluster, with the ID {}, which this one {relation}.",
-                history.id
-            ));
-        }
-        let latest_incarnation = self.incarnation(history.id);
-        if history.incarnation < latest_incarnation {
-            sentences.push(format!(
-                "It is from incarnation {} of that cluster, which incarnation \
-                 {latest_incarnation} has superseded.",
-                history.incarnation
-            ));
-        }
-        if self.delta_files.is_none() {
-            sentences.push(
-                "No deltas are replayed, because the credentials may not list them. That matters \
-                 only if a schedule has point_in_time_recovery."
-                    .to_owned(),
-            );
-        }
-        let is_later =
-            |other: &Choice| other.name() != choice.name() && other.at_s() >= choice.at_s();
-        let from = |other: &Choice| {
-            format!("{}: from = \"{}\"", time(other.at_s()), other.source(RecoveryTarget::Latest))
-        };
-        if let Some(latest) = current.any(RecoveryTarget::Latest).ok().filter(is_later) {
-            // After a restore, the latest point lacks the writes that followed this one.
-            let end = self.starting_at(&[choice.snapshot.clone()].into(), RecoveryTarget::Latest);
-            let end = end.ok().filter(|end| is_later(end) && end.at_s() < latest.at_s());
-            sentences.push("Later writes are not restored.".to_owned());
-            sentences.extend(end.map(|end| format!("Its deltas continue until {}.", from(&end))));
-            sentences.push(format!("The latest recovery point is that of {}.", from(&latest)));
-        }
-        sentences.extend(current.unreachable_delta_s(&choice.snapshot.cluster_id).map(|at_s| {
-            format!(
-                "Deltas were saved until {}, but no unbroken chain leads to them from this \
-                 snapshot.",
-                time(at_s)
-            )
-        }));
-        let is_skipped =
-            |name: &&BackupName| name.history().id == history.id && self.is_postdated(name);
-        sentences.extend(self.snapshots.iter().rfind(is_skipped).map(|name| {
-            format!(
-                "{} never counts as the latest, because it is dated more than an hour after the \
-                 store received it.",
-                name.snapshot()
-            )
-        }));
-        let unrelated = self
-            .ids()
-            .into_iter()
-            .filter(|id| *id != history.id && lineage.ids().all(|own| own != *id));
-        let latest = |id| self.of(&Lineage::latest_of(id)).any(RecoveryTarget::Latest).ok();
-        let unrelated = unrelated.filter_map(latest).max_by_key(Choice::at_s);
-        sentences.extend(unrelated.map(|other| {
-            format!("Another cluster with this name has backups until {}.", from(&other))
-        }));
-        sentences
     }
 }
 

@@ -1,0 +1,79 @@
+//! What a plan says about the backup that it restores.
+
+use super::{Catalogue, Choice};
+use crate::{
+    backup::{delta::RecoveryTarget, history::Lineage, name::BackupName},
+    timestamp::rfc3339,
+};
+
+impl Catalogue {
+    /// Sentences for a plan: whose backup a choice is, and what the store has beyond it.
+    pub fn remarks(&self, lineage: &Lineage, choice: &Choice) -> Vec<String> {
+        let (history, mut sentences) = (choice.snapshot.history(), Vec::new());
+        let time = |at_s: i64| rfc3339(at_s.saturating_mul(1000));
+        let current = self.of(&Lineage::latest_of(history.id));
+        if !lineage.id.is_empty() && history.id != lineage.id {
+            let is_ancestor = lineage.ids().any(|id| id == history.id);
+            let relation =
+                if is_ancestor { "descends from" } else { "is not known to descend from" };
+            sentences.push(format!(
+                "The backup is from another cluster, with the ID {}, which this one {relation}.",
+                history.id
+            ));
+        }
+        let latest_incarnation = self.incarnation(history.id);
+        if history.incarnation < latest_incarnation {
+            sentences.push(format!(
+                "It is from incarnation {} of that cluster, which incarnation \
+                 {latest_incarnation} has superseded.",
+                history.incarnation
+            ));
+        }
+        if self.delta_files.is_none() {
+            sentences.push(
+                "No deltas are replayed, because the credentials may not list them. That matters \
+                 only if a schedule has point_in_time_recovery."
+                    .to_owned(),
+            );
+        }
+        let is_later =
+            |other: &Choice| other.name() != choice.name() && other.at_s() >= choice.at_s();
+        let from = |other: &Choice| {
+            format!("{}: from = \"{}\"", time(other.at_s()), other.source(RecoveryTarget::Latest))
+        };
+        if let Some(latest) = current.any(RecoveryTarget::Latest).ok().filter(is_later) {
+            // After a restore, the latest point lacks the writes that followed this one.
+            let end = self.starting_at(&[choice.snapshot.clone()].into(), RecoveryTarget::Latest);
+            let end = end.ok().filter(|end| is_later(end) && end.at_s() < latest.at_s());
+            sentences.push("Later writes are not restored.".to_owned());
+            sentences.extend(end.map(|end| format!("Its deltas continue until {}.", from(&end))));
+            sentences.push(format!("The latest recovery point is that of {}.", from(&latest)));
+        }
+        sentences.extend(current.unreachable_delta_s(&choice.snapshot.cluster_id).map(|at_s| {
+            format!(
+                "Deltas were saved until {}, but no unbroken chain leads to them from this \
+                 snapshot.",
+                time(at_s)
+            )
+        }));
+        let is_skipped =
+            |name: &&BackupName| name.history().id == history.id && self.is_postdated(name);
+        sentences.extend(self.snapshots.iter().rfind(is_skipped).map(|name| {
+            format!(
+                "{} never counts as the latest, because it is dated more than an hour after the \
+                 store received it.",
+                name.snapshot()
+            )
+        }));
+        let unrelated = self
+            .ids()
+            .into_iter()
+            .filter(|id| *id != history.id && lineage.ids().all(|own| own != *id));
+        let latest = |id| self.of(&Lineage::latest_of(id)).any(RecoveryTarget::Latest).ok();
+        let unrelated = unrelated.filter_map(latest).max_by_key(Choice::at_s);
+        sentences.extend(unrelated.map(|other| {
+            format!("Another cluster with this name has backups until {}.", from(&other))
+        }));
+        sentences
+    }
+}
