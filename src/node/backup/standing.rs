@@ -102,7 +102,8 @@ pub(super) fn superseded(job: &Job, marker: &str) -> Failed {
         job.cluster
     );
     Failed::new(Kind::Conflict, job.cluster.as_str(), message).hint(
-        "If this is an old host, power it off. If that recovery was only a test, destroy the copy, \
-         and delete that object and the copy's backups. Uploads then resume.",
+        "If this is an old host, power it off. If clients use this cluster and not the recovered \
+         one, follow \"Abandon a recovery\" in the guide \"Disaster recovery\": remove that \
+         cluster from its hosts, and delete that object. Uploads then resume.",
     )
 }

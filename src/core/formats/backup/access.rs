@@ -160,7 +160,7 @@ impl RecordName {
         ClusterIdentity::parse(&self.cluster_id)
     }
 
-    fn parse(path: &str) -> Option<Self> {
+    pub(super) fn parse(path: &str) -> Option<Self> {
         let mut parts = path.rsplit('/').next()?.strip_suffix(SUFFIX)?.splitn(6, '-');
         Some(Self {
             at_s: parts.next()?.parse().ok()?,

@@ -18,7 +18,7 @@ use crate::identity::{ClusterIdentity, Relation};
 const MAX_SKEW_S: i64 = 3600;
 
 /// The snapshots and deltas of all clusters that have had one name.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Catalogue {
     /// The listing of the folder of the snapshots.
     pub files: Vec<Listed>,
@@ -29,6 +29,8 @@ pub struct Catalogue {
     chains: Chains,
     /// When the store received each snapshot, if it reports that.
     written_s: BTreeMap<BackupName, i64>,
+    /// The histories of recoveries that were given up.
+    abandoned: BTreeSet<String>,
 }
 
 /// What a restore returns.
@@ -72,14 +74,22 @@ impl Catalogue {
             (name, false) if file.written_s > 0 => Some((name, file.written_s)),
             _ => None,
         };
-        Self {
+        let mut catalogue = Self {
             written_s: files.iter().filter_map(written).collect(),
             snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
             backups,
-            chains: Chains::read(delta_files.as_deref().unwrap_or_default()),
             files,
-            delta_files,
-        }
+            ..Self::default()
+        };
+        catalogue.set_deltas(delta_files);
+        catalogue
+    }
+
+    /// Replaces the listing of the folder of the deltas.
+    pub fn set_deltas(&mut self, delta_files: Option<Vec<Listed>>) {
+        self.chains = Chains::read(delta_files.as_deref().unwrap_or_default());
+        self.delta_files = delta_files;
+        self.abandoned = self.find_abandoned();
     }
 
     /// The complete snapshots, oldest first.
@@ -133,12 +143,10 @@ impl Catalogue {
         backups
             .retain(|(name, _)| keep(&name.cluster_id, name.taken_s) && !self.is_postdated(name));
         Self {
-            files: Vec::new(),
-            delta_files: None,
             snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
             backups,
             chains: self.chains.filtered(keep),
-            written_s: BTreeMap::new(),
+            ..Self::default()
         }
     }
 
@@ -152,23 +160,49 @@ impl Catalogue {
         self.snapshots.iter().map(|name| name.history().id).collect()
     }
 
-    /// Chooses among the backups of a lineage. If it has none, as without a state, there must be no
-    /// doubt which other cluster is meant.
+    /// Chooses among the backups of a lineage, unless the state, the markers and the backups
+    /// disagree on its current incarnation.
     pub fn choose(&self, lineage: &Lineage, target: RecoveryTarget) -> Result<Choice, Unavailable> {
-        let has_later =
-            |name: &&BackupName| name.history().relative_to(lineage.identity()) == Relation::Later;
-        if let Some(found) = self.snapshots.iter().filter(has_later).map(BackupName::history).max()
-        {
-            let histories = self.starts().into_keys().filter(|history| history.id == lineage.id);
-            let choices = histories.filter_map(|history| {
-                self.filtered(|other, _| ClusterIdentity::parse(other) == history).any(target).ok()
+        let starts = self.starts();
+        let of_each_incarnation = |id: &str| {
+            let choices = starts.keys().filter(|history| history.id == id).filter_map(|history| {
+                self.filtered(|other, _| ClusterIdentity::parse(other) == *history).any(target).ok()
             });
+            sources(choices.collect(), target)
+        };
+        let relation = |history: &ClusterIdentity<'_>| history.relative_to(lineage.identity());
+        let histories = self.snapshots.iter().map(BackupName::history);
+        if let Some(found) = histories.filter(|history| relation(history) == Relation::Later).max()
+        {
             return Err(Unavailable::LaterIncarnation {
                 own: lineage.incarnation,
                 found: found.incarnation,
-                sources: sources(choices.collect(), target),
+                sources: of_each_incarnation(found.id),
             });
         }
+        let choice = self.choose_cluster(lineage, target)?;
+        let id = choice.snapshot.history().id;
+        let is_disputed = |highest: &&ClusterIdentity<'_>| {
+            self.abandoned.contains(&highest.to_string())
+                && relation(highest) != Relation::Earlier
+                && lineage.ancestors.iter().all(|ancestor| ancestor != id)
+        };
+        match starts.keys().rfind(|history| history.id == id).filter(is_disputed) {
+            Some(highest) => Err(Unavailable::Abandoned {
+                found: highest.incarnation,
+                sources: of_each_incarnation(id),
+            }),
+            None => Ok(choice),
+        }
+    }
+
+    /// If the lineage has no backups, as without a state, there must be no doubt which other
+    /// cluster is meant.
+    fn choose_cluster(
+        &self,
+        lineage: &Lineage,
+        target: RecoveryTarget,
+    ) -> Result<Choice, Unavailable> {
         let own = self.of(lineage);
         let others = self.ids().into_iter().filter(|id| lineage.ids().all(|own| own != *id));
         let others: Vec<Self> = others.map(|id| self.of(&Lineage::latest_of(id))).collect();

@@ -101,7 +101,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> 
     let cluster = cluster_handle::identify(&state.cluster, &mut Problems::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
-    let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;
+    let name = earlier_final_snapshot(&files, target.desired.identity(), now_ms() / 1000)?;
     let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
     Some(format!("{path} (taken at {taken}; no member could provide a newer one)"))
 }

@@ -1,7 +1,7 @@
 //! The saved users, roles and revocations that a restore brings back (ADR 35).
 
 use planner::backup::{
-    ClusterIdentity, Lineage, Listed, MANIFEST_FORMAT, Manifest,
+    Catalogue, ClusterIdentity, Lineage, MANIFEST_FORMAT, Manifest, Relation,
     access::{Record, RecordName, Rules},
 };
 use store::Bucket;
@@ -22,18 +22,23 @@ pub(super) struct Records<'a> {
 
 impl Records<'_> {
     /// Takes the users and roles from the restored cluster's own history, or else from the cluster
-    /// of the `backup`, and the revocations from every history. `files` is the folder's listing.
+    /// of the `backup`, and the revocations from every history.
     pub(super) async fn find(
         &self,
-        files: &[Listed],
+        catalogue: &Catalogue,
         lineage: &Lineage,
         backup: &Manifest,
     ) -> Result<Saved, Error> {
-        let (all, mut saved) = (RecordName::all(files, &backup.client_name), Saved::default());
-        let mut current = RecordName::with_rules(&all, lineage);
-        if current.is_empty() {
-            let source = Lineage::latest_of(ClusterIdentity::parse(&backup.cluster_id).id);
-            current = RecordName::with_rules(&all, &source);
+        let all = RecordName::all(&catalogue.files, &backup.client_name);
+        let (source, mut saved) = (ClusterIdentity::parse(&backup.cluster_id), Saved::default());
+        let mut usable = all.clone();
+        usable.retain(|name| {
+            name.history() == source || !catalogue.is_abandoned(name.history(), lineage)
+        });
+        let mut current = RecordName::with_rules(&usable, lineage);
+        // An operator who names a later incarnation has an outdated state.
+        if current.is_empty() || source.relative_to(lineage.identity()) == Relation::Later {
+            current = RecordName::with_rules(&usable, &Lineage::latest_of(source.id));
         }
         let own_id = current.first().map(|name| name.history().id);
         let newest_id = all.first().map(|name| name.history().id);

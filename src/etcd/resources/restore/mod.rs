@@ -250,7 +250,7 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
     let mut replay = Box::pin(deltas.replay(&choice, target)).await?;
     replay.remarks.extend(catalogue.remarks(&subject.lineage, &choice));
     let records = access::Records { bucket: &bucket, keys: &keys, folder: &folder };
-    let saved = Box::pin(records.find(&catalogue.files, &subject.lineage, &manifest)).await?;
+    let saved = Box::pin(records.find(&catalogue, &subject.lineage, &manifest)).await?;
     let place = Place::Bucket { path: format!("{folder}{snapshot}"), bucket };
     Ok(Backup {
         replay,

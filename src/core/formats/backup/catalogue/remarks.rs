@@ -21,7 +21,8 @@ impl Catalogue {
                 history.id
             ));
         }
-        let latest_incarnation = self.incarnation(history.id);
+        let ends = self.ends(&Lineage::latest_of(history.id));
+        let latest_incarnation = ends.first().map_or(1, |(latest, _)| latest.incarnation);
         if history.incarnation < latest_incarnation {
             sentences.push(format!(
                 "It is from incarnation {} of that cluster, which incarnation \

@@ -14,12 +14,15 @@ fn listed(path: String) -> Listed {
 }
 
 /// Each entry is a snapshot at its second, with a delta 10 and 20 seconds later. Each has a
-/// timeline of its own, and one revision per second.
+/// timeline of its own, and one revision per second. Later incarnations have their markers.
 fn catalogue(snapshots: &[(&str, i64)]) -> Catalogue {
     let (mut files, mut deltas) = (Vec::new(), Vec::new());
     for &(history, start) in snapshots {
         files
             .extend([name(history, start).snapshot(), name(history, start).manifest()].map(listed));
+        files.extend(
+            history.contains('r').then(|| listed(ClusterIdentity::parse(history).marker())),
+        );
         for (kind, from, to) in [(Kind::Base, 0, 0), (Kind::Delta, 0, 10), (Kind::Delta, 10, 20)] {
             let timeline = Timeline { membership: start.to_string(), epoch: 0 };
             let entry =
@@ -170,4 +173,33 @@ fn the_remarks_name_other_histories_and_later_points() {
     }
     let (one, own) = (catalogue(&[("a", 100)]), lineage("a", &[]));
     assert_eq!(one.remarks(&own, &one.choose(&own, Latest).expect("a point")), [""; 0]);
+}
+
+fn without_marker(catalogue: Catalogue, history: &str) -> Catalogue {
+    let Catalogue { mut files, delta_files, .. } = catalogue;
+    files.retain(|file| file.path != ClusterIdentity::parse(history).marker());
+    Catalogue::new(files, delta_files)
+}
+
+#[test]
+fn a_history_without_a_marker_is_latest_until_an_earlier_one_outlives_it() {
+    let copied = without_marker(catalogue(&[("a", 100), ("ar2", 200)]), "ar2");
+    assert_eq!(chosen(&copied, &Lineage::default(), Latest), Ok(name("ar2", 200)));
+
+    let abandoned = without_marker(catalogue(&[("a", 100), ("ar2", 200), ("a", 300)]), "ar2");
+    let sources = [name("a", 300), name("ar2", 200)].map(|name| name.snapshot() + "@latest");
+    for reader in [Lineage::default(), lineage("ar2", &[])] {
+        let refusal = Unavailable::Abandoned { found: 2, sources: sources.to_vec() };
+        assert_eq!(abandoned.choose(&reader, Latest), Err(refusal));
+    }
+    assert_eq!(abandoned.newest_current(), Some(name("a", 300)));
+}
+
+#[test]
+fn the_next_recovery_passes_over_an_abandoned_one_even_without_a_state() {
+    let all = catalogue(&[("a", 100), ("ar2", 200), ("a", 300), ("ar3", 400)]);
+    let (all, new) = (without_marker(all, "ar2"), Lineage::default());
+    assert_eq!(chosen(&all, &new, Latest), Ok(name("ar3", 400)));
+    assert_eq!(chosen(&all, &new, Time(315)), Ok(name("a", 300)));
+    assert!(all.choose(&new, Time(215)).is_err());
 }

@@ -91,6 +91,13 @@ pub enum Unavailable {
         .sources.join(", ")
     )]
     LaterIncarnation { own: u32, found: u32, sources: Vec<String> },
+    #[error(
+        "incarnation {found} of this cluster has no marker, and an earlier one has newer backups. \
+         Either that recovery was abandoned, or its marker was lost: set from to the backup that \
+         you want. One for each incarnation, newest first: {}",
+        .sources.join(", ")
+    )]
+    Abandoned { found: u32, sources: Vec<String> },
 }
 
 /// Plans the recovery to `target` from `windows`, which are ordered by their end.

@@ -13,11 +13,14 @@ pub fn needs_new_final_snapshot(observed: &Observed) -> bool {
     observed.hosts.keys().any(|key| observed.is_healthy(key))
 }
 
-/// The newest acceptable final snapshot of the cluster with this ID.
-pub fn earlier_final_snapshot(files: &[Listed], id: &str, now_s: i64) -> Option<BackupName> {
+/// The newest acceptable final snapshot of a cluster.
+pub fn earlier_final_snapshot(
+    files: &[Listed],
+    cluster: ClusterIdentity<'_>,
+    now_s: i64,
+) -> Option<BackupName> {
     let catalogue = Catalogue::new(files.to_vec(), None);
-    let history = ClusterIdentity { id, incarnation: catalogue.incarnation(id) }.to_string();
-    let newest = catalogue.newest(&history, FINAL_NAME).cloned();
+    let newest = catalogue.newest(&cluster.to_string(), FINAL_NAME).cloned();
     newest.filter(|name| name.taken_s >= now_s - MAX_AGE_S)
 }
 
@@ -39,8 +42,9 @@ mod tests {
                 written_s: taken_s,
             })
         };
-        let found =
-            |files: [Listed; 2]| earlier_final_snapshot(&files, "a", 1000 + MAX_AGE_S).is_some();
+        let found = |files: [Listed; 2]| {
+            earlier_final_snapshot(&files, ClusterIdentity::parse("a"), 1000 + MAX_AGE_S).is_some()
+        };
         assert!(found(file(1000, "a", FINAL_NAME)));
         assert!(!found(file(999, "a", FINAL_NAME)));
         assert!(!found(file(1000, "b", FINAL_NAME)));
