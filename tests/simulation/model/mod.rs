@@ -18,6 +18,7 @@ pub(crate) mod network;
 pub(crate) mod observe;
 pub(crate) mod pki;
 pub(crate) mod restore;
+pub(crate) mod site;
 pub(crate) mod takeover;
 pub(crate) mod world;
 

@@ -57,7 +57,13 @@ fn verify_host_key(target: &SshTarget, presented: String) -> Result<(), Arc<Host
 
 impl Dial for Network {
     fn dial(&self, target: &SshTarget) -> Result<Wire, Error> {
-        let world = locked(&self.world);
+        self.dial_in(&self.world, target)
+    }
+}
+
+impl Network {
+    fn dial_in(&self, shared: &Shared, target: &SshTarget) -> Result<Wire, Error> {
+        let world = locked(shared);
         let authority =
             Authority::ISSUERS.into_iter().find(|ca| ca.hosts().contains(&target.host.as_str()));
         let (location, answers, is_up) = if let Some(authority) = authority {
@@ -66,8 +72,11 @@ impl Dial for Network {
         } else {
             let mut nodes = world.nodes.iter();
             let Some((key, node)) = nodes.find(|(_, node)| node.host == target.host) else {
-                // The host was destroyed.
-                return Err(timeout_error(target));
+                return match &world.returned_site {
+                    Some(site) => self.dial_in(site, target),
+                    // The host was destroyed.
+                    None => Err(timeout_error(target)),
+                };
             };
             let host = &world.hosts[key];
             if host.answers() {
@@ -81,7 +90,7 @@ impl Dial for Network {
         drop(world);
         let (ours, theirs) = tokio::io::duplex(BUFFER_BYTES);
         let helper = Helper {
-            world: self.world.clone(),
+            world: shared.clone(),
             location,
             connection: self.connections.fetch_add(1, Ordering::Relaxed),
         };

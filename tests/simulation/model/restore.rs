@@ -202,6 +202,7 @@ impl World {
             })
             .collect();
         self.cluster_id = cluster_id;
+        self.last_restore = Some((self.snapshot(), snapshot.clone()));
         let Snapshot { point, index, rules } = snapshot;
         self.effects.push(Effect::Restore(point));
         let start = Point {

@@ -259,9 +259,9 @@ pub(crate) struct World {
     pub(crate) random: Random,
     pub(crate) now_ms: i64,
     /// When `advance` last ran.
-    advanced_at: Instant,
+    pub(super) advanced_at: Instant,
     /// Elapsed time that has not been simulated yet.
-    pending_time: Duration,
+    pub(super) pending_time: Duration,
     pub(crate) desired: Config,
     /// Every node that was ever configured, with its latest host.
     pub(crate) nodes: BTreeMap<NodeKey, Node>,
@@ -307,6 +307,14 @@ pub(crate) struct World {
     pub(crate) database: Database,
     pub(crate) bucket: cloud::Objects,
     pub(crate) lost_hosts: Vec<super::backup::others::LostHost>,
+    /// The world at the last loss of all members.
+    pub(crate) lost_site: Option<Arc<Self>>,
+    /// That world while its hosts answer again.
+    pub(crate) returned_site: Option<Shared>,
+    /// Every snapshot is damaged on its way to a host.
+    pub(crate) damages_transfers: bool,
+    /// What clients had been acknowledged before the last restore, and what it returned.
+    pub(crate) last_restore: Option<(Snapshot, Snapshot)>,
     /// The objects that a lost host or a copy has written.
     pub(crate) foreign_objects: BTreeSet<String>,
     /// Whether clients write as time passes.
@@ -412,6 +420,10 @@ impl World {
             database: Database::default(),
             bucket: cloud::Objects::default(),
             lost_hosts: Vec::new(),
+            lost_site: None,
+            returned_site: None,
+            damages_transfers: false,
+            last_restore: None,
             foreign_objects: BTreeSet::new(),
             has_clients: true,
             stop_ms: 0,

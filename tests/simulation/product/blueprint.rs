@@ -40,6 +40,10 @@ pub(crate) struct Blueprint {
     pub(crate) forgets_unreachable: bool,
     /// Whether the schedule may be destroyed.
     pub(crate) is_unprotected: bool,
+    /// Whether its nodes leave `machine` unset, as they must before all of them move.
+    pub(crate) omits_machines: bool,
+    /// Whether the cluster leaves `deletion_protection` unset.
+    pub(crate) has_default_protection: bool,
     /// How often the user has changed each of these.
     pub(crate) rules: usize,
     pub(crate) certificate: usize,
@@ -76,7 +80,9 @@ impl Blueprint {
     fn nodes(&self, world: &World, address: &str) -> Json {
         let entry = |key: NodeKey| {
             let node = &world.nodes[&key];
-            let mut entry = json!({ "host": node.host, "machine": node.machine });
+            let machine =
+                Some(&node.machine).filter(|_| !self.omits_machines || address != CLUSTER);
+            let mut entry = json!({ "host": node.host, "machine": machine });
             if self.has(Feature::HostKeys) {
                 entry["host_key"] = node.host_key().into();
             }
@@ -178,7 +184,7 @@ impl Blueprint {
             "certificate_revocation": self.has(Feature::Revocation).then_some(true),
             "http_gateway": self.has(Feature::Gateway).then_some(true),
             "password_only_clients": self.is_password_only.then_some(true),
-            "deletion_protection": false,
+            "deletion_protection": (!self.has_default_protection).then_some(false),
             "restore": restore,
         })
     }

@@ -129,7 +129,10 @@ impl Run {
             let world = self.world();
             (
                 world.has_quorum() && !world.is_recovering() && !plan.destroyed.contains(CLUSTER),
-                is_saved || world.has_outage() || world.blocks_configured_port(),
+                is_saved
+                    || world.has_outage()
+                    || world.damages_transfers
+                    || world.blocks_configured_port(),
             )
         };
         let voters = self.world().voters_to_keep();
@@ -228,6 +231,9 @@ impl Run {
                     }
                 }
             }
+        }
+        if !self.world().destroy_vacated_machines() {
+            return Err(Check::Convergence.finding("a host that has left still has resources"));
         }
         // The guide says to remove the block after the restore.
         if self.world().desired.restore.take().is_some() {

@@ -69,6 +69,11 @@ impl Run {
             Event::EmptyState => self.apply_empty_state().await?,
             Event::ReturnHosts => return Ok(self.return_lost_hosts()),
             Event::LoseContact => self.plan_without_contact().await?,
+            Event::FailRecovery => return self.fail_recovery().await,
+            Event::ReinstallAll => return self.reinstall_all().await,
+            Event::MoveBack => return self.move_back().await,
+            Event::MoveUnsaved => self.move_unsaved().await?,
+            Event::AbandonRecovery => return self.abandon_recovery().await,
             _ => {
                 let (mut world, user) = self.parts();
                 let has_effect = change(event, &mut world, user).is_some();
@@ -81,7 +86,7 @@ impl Run {
     }
 }
 
-fn members(world: &World) -> Vec<NodeKey> {
+pub(super) fn members(world: &World) -> Vec<NodeKey> {
     world.desired.nodes.keys().cloned().collect()
 }
 
@@ -110,7 +115,7 @@ fn windows(world: &World) -> Vec<(Point, Point)> {
     windows
 }
 
-fn latest(world: &World) -> Option<Point> {
+pub(super) fn latest(world: &World) -> Option<Point> {
     windows(world).into_iter().map(|(_, last)| last).max()
 }
 
@@ -214,13 +219,24 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
             world.lose_quorum();
             world.is_recovering().then_some(())?;
         }
-        Event::LoseAllMembers => lose_all_members(world, user)?,
+        Event::LoseAllMembers => {
+            lose_all_members(world, user)?;
+            if world.choose(&["forgotten", "in-state"]) == "forgotten" {
+                user.state
+                    .retain(|address, _| address == CA || *address == user.blueprint.client());
+            }
+        }
         Event::RestoreCopy => {
             let job = world.job(&key("1"), names::CLUSTER).ok()?;
             world.back_up_a_copy(&job);
         }
         Event::LoseContact
         | Event::ReturnHosts
+        | Event::FailRecovery
+        | Event::ReinstallAll
+        | Event::MoveBack
+        | Event::MoveUnsaved
+        | Event::AbandonRecovery
         | Event::DiscardResults
         | Event::KillApply
         | Event::SavePlan
@@ -277,19 +293,21 @@ fn restore(world: &mut World, user: &mut User) -> Option<()> {
 }
 
 /// Follows "All hosts are lost" in the guide to disaster recovery.
-fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
+pub(super) fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
     user.restore_target = Some(latest(world)?);
+    world.note_lost_site();
     let earlier = world.lost_hosts.len();
     for key in members(world) {
         world.assign_new_host(&key);
     }
     world.lost_hosts[earlier..].iter_mut().for_each(|host| host.has_quorum = true);
+    request_recovery(world, user);
+    Some(())
+}
+
+pub(super) fn request_recovery(world: &mut World, user: &mut User) {
     world.member_list.clear();
     world.recovery = Recovery::Requested;
     world.desired.restore = Some(Restore { from: "latest".to_owned(), trigger: None });
     user.blueprint.gone_nodes = Some(members(world));
-    if world.choose(&["forgotten", "in-state"]) == "forgotten" {
-        user.state.retain(|address, _| address == CA || *address == user.blueprint.client());
-    }
-    Some(())
 }

@@ -5,10 +5,11 @@ mod checks;
 mod converge;
 mod core;
 mod events;
+mod recoveries;
 mod run;
 mod script;
 
-use std::{collections::BTreeSet, fmt::Write as _, fs, path::Path};
+use std::{collections::BTreeSet, fmt::Write as _, fs, ops::RangeBounds, path::Path};
 
 use run::{Report, play};
 use script::{Event, Feature, Script};
@@ -18,8 +19,13 @@ use crate::{env_number, in_parallel, scenarios};
 /// Together they reach every pair of a feature and an event. A changed generator may need others.
 const DEFAULT_SEEDS: [u64; 4] = [7, 10, 17, 24];
 
-fn play_seeds(seeds: impl IntoIterator<Item = u64>) -> Vec<Report> {
-    in_parallel(&Vec::from_iter(seeds), |seed| play(&Script::generate(*seed)))
+/// The same for the events that repeat and reverse recoveries.
+const RECOVERY_SEEDS: [u64; 2] = [7, 10];
+
+type Generator = fn(u64) -> Script;
+
+fn play_seeds(generate: Generator, seeds: impl IntoIterator<Item = u64>) -> Vec<Report> {
+    in_parallel(&Vec::from_iter(seeds), |seed| play(&generate(*seed)))
 }
 
 fn expect_no_failure(reports: &[Report]) {
@@ -28,12 +34,12 @@ fn expect_no_failure(reports: &[Report]) {
     assert!(failures.is_empty(), "\n{}", failures.join("\n\n"));
 }
 
-/// Writes how many runs have reached each pair to `target/tmp/simulation-coverage.tsv`, and fails
-/// if none has reached one.
-fn expect_every_pair(reports: &[Report]) {
+/// Writes how many runs have reached each pair to a `file` in `target/tmp`, and fails if none has
+/// reached one.
+fn expect_every_pair(reports: &[Report], events: &[Event], file: &str) {
     let (mut table, mut missed) = ("feature\tevent\truns\n".to_owned(), BTreeSet::new());
     for &feature in Feature::ALL {
-        for &event in Event::ALL {
+        for &event in events {
             let runs =
                 reports.iter().filter(|report| report.reached.contains(&(feature, event))).count();
             writeln!(table, "{feature}\t{event}\t{runs}").expect("a string");
@@ -42,23 +48,40 @@ fn expect_every_pair(reports: &[Report]) {
     }
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/tmp");
     fs::create_dir_all(&directory)
-        .and_then(|()| fs::write(directory.join("simulation-coverage.tsv"), table))
+        .and_then(|()| fs::write(directory.join(file), table))
         .expect("a report");
     assert!(missed.is_empty(), "no run reaches {missed:?}");
 }
 
-#[test]
-fn every_feature_survives_every_event() {
+/// Plays the seeds that the environment selects, or else the `defaults`, which must reach `events`.
+fn check(generate: Generator, defaults: &[u64], events: impl RangeBounds<Event>, file: &str) {
     let (first, runs): (Option<u64>, Option<u64>) =
         (env_number("SIMULATION_SEED"), env_number("SIMULATION_RUNS"));
     if first.or(runs).is_some() {
         let first = first.unwrap_or(0);
-        expect_no_failure(&play_seeds(first..first + runs.unwrap_or(1)));
+        expect_no_failure(&play_seeds(generate, first..first + runs.unwrap_or(1)));
     } else {
-        let reports = play_seeds(DEFAULT_SEEDS);
+        let reports = play_seeds(generate, defaults.iter().copied());
         expect_no_failure(&reports);
-        expect_every_pair(&reports);
+        let events: Vec<_> =
+            Event::ALL.iter().copied().filter(|event| events.contains(event)).collect();
+        expect_every_pair(&reports, &events, file);
     }
+}
+
+#[test]
+fn every_feature_survives_every_event() {
+    check(Script::generate, &DEFAULT_SEEDS, ..Event::FailRecovery, "simulation-coverage.tsv");
+}
+
+#[test]
+fn recoveries_can_be_repeated_and_reversed() {
+    check(
+        Script::generate_recoveries,
+        &RECOVERY_SEEDS,
+        Event::FailRecovery..,
+        "recovery-coverage.tsv",
+    );
 }
 
 #[test]
@@ -77,18 +100,24 @@ fn recorded_scripts_pass() {
 }
 
 mod soak {
-    use super::{expect_no_failure, play_seeds};
+    use super::{Script, expect_no_failure, play_seeds};
 
     #[test]
     #[ignore = "runs in `cargo lab soak`"]
     fn more_seeds_find_no_fault() {
-        expect_no_failure(&play_seeds(0..100));
+        expect_no_failure(&play_seeds(Script::generate, 0..100));
+    }
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn more_recoveries_find_no_fault() {
+        expect_no_failure(&play_seeds(Script::generate_recoveries, 0..20));
     }
 
     #[test]
     #[ignore = "runs in `cargo lab soak`"]
     fn seeds_of_this_release_find_no_fault() {
         let first = crate::first_seed_of_release();
-        expect_no_failure(&play_seeds(first..first + 100));
+        expect_no_failure(&play_seeds(Script::generate, first..first + 100));
     }
 }

@@ -77,6 +77,17 @@ named_enum! {
 
     /// Core is killed, and the state lacks all that the apply has finished.
     DiscardResults = "discard-results",
+
+    /// The first apply of a recovery fails while it transfers the backup.
+    FailRecovery = "fail-recovery",
+    /// The hosts of all members are reinstalled, while `deletion_protection` is unset.
+    ReinstallAll = "reinstall-all",
+    /// The hosts from before the last recovery return, and `nodes` is set back to them.
+    MoveBack = "move-back",
+    /// All members move to other machines, and the state lacks that apply.
+    MoveUnsaved = "move-unsaved",
+    /// The hosts return just after a recovery, and the user goes back to the earlier state.
+    AbandonRecovery = "abandon-recovery",
 }
 
 /// An event with the choices that it makes, such as the host.
@@ -152,6 +163,29 @@ impl Script {
             features,
             rounds,
         }
+    }
+
+    /// Each event that repeats or reverses a recovery occurs once, between two recoveries. The
+    /// users change after the last snapshot before each.
+    pub(crate) fn generate_recoveries(seed: u64) -> Self {
+        let random = &mut Random::new(seed);
+        let mut sequels = Deck::of(Event::ReinstallAll, Event::AbandonRecovery);
+        let plain = |event| (event, Vec::new());
+        let mut rounds = vec![Vec::new()];
+        for remaining in (0..=sequels.all.len()).rev() {
+            let state = random.pick(&["in-state", "in-state", "in-state", "forgotten"]);
+            let mut events = vec![(Event::LoseAllMembers, vec![state.to_owned()])];
+            let mishaps = [Event::FailRecovery, Event::FailRecovery, Event::KillApply];
+            events.extend((!random.once_in(4)).then(|| plain(random.pick(&mishaps))));
+            rounds.extend([vec![plain(Event::ChangeRules)], events]);
+            if remaining > 0 {
+                let mut events = vec![sequels.deal(random)];
+                events.extend(random.once_in(2).then(|| plain(random.pick(&mishaps))));
+                rounds.push(events);
+            }
+        }
+        let round = |events| Round { events, seed: random.below(1 << 24) as u64 };
+        Self { rounds: rounds.into_iter().map(round).collect(), ..Self::generate(seed) }
     }
 }
 

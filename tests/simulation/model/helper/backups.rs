@@ -8,7 +8,7 @@ use planner::host::rendered_file::sha256;
 use tonic::{Status, Streaming};
 
 use super::{Answer, Helper};
-use crate::model::world::failed;
+use crate::model::world::{failed, locked};
 
 pub(super) type SnapshotStream =
     tokio_stream::Iter<std::array::IntoIter<Result<wire::ReadSnapshotResponse, Status>, 2>>;
@@ -100,6 +100,9 @@ pub(super) async fn download_snapshot(
 ) -> Answer<wire::StageSnapshotResponse> {
     helper
         .on_host(move |world, key| match world.download(&request.url) {
+            Some(_) if world.damages_transfers => {
+                failed(Kind::DownloadFailed, "the body ends early")
+            }
             Some(snapshot) => world.host(key).stage(&request.header.unwrap_or_default(), &snapshot),
             None => failed(Kind::DownloadFailed, "the server returned 404"),
         })
@@ -117,6 +120,9 @@ pub(super) async fn stage_snapshot(
     let mut bytes = Vec::new();
     while let Some(Part::Chunk(chunk)) = parts.message().await?.and_then(|next| next.part) {
         bytes.extend_from_slice(&chunk);
+    }
+    if locked(&helper.world).damages_transfers {
+        bytes.pop();
     }
     helper.on_host(move |world, key| world.host(key).stage(&header, &bytes)).await
 }

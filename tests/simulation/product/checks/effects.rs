@@ -68,11 +68,18 @@ impl Run {
         let Some(target) = self.user.restore_target.take() else {
             return;
         };
+        let (lost, restored) = self.world().last_restore.clone().expect("a restore");
+        if lost.rules.is_enabled && restored.rules != lost.rules {
+            self.findings.push(Check::Access.finding(format!(
+                "the restore returned the users {:?}, not {:?}",
+                restored.rules, lost.rules
+            )));
+        }
         let is_right = match point.cmp(&target) {
             Ordering::Equal => true,
             Ordering::Less => OMISSIONS.iter().any(|words| plan.contains(words)),
             // A timer may have saved more since the request.
-            Ordering::Greater => self.user.blueprint.to_revision.is_none(),
+            Ordering::Greater => self.user.blueprint.to_revision.is_none() && point <= lost.point,
         };
         if !is_right {
             let from = self.world().desired.restore.clone().expect("a restore").from;
