@@ -30,6 +30,7 @@ pub mod web;
 pub use access::open_rules;
 pub use backup::{Places, Written, back_up};
 pub use bucket::{Bucket, Created, Deleted};
+pub use catalogue::MAX_MANIFEST_BYTES;
 pub use checked::{Checked, Content, WithChecksum};
 pub use delta::NewDelta;
 pub use directory::{Directory, File};

@@ -5,8 +5,8 @@ use futures::future::join_all;
 use model::{Attr, List, Model, Problem, Problems, Schema};
 use planner::{
     backup::{
-        BackupName, ClusterIdentity, Manifest, Rehearsed, S3Place, delta::Window, etcd_ansible,
-        folder,
+        BackupName, ClusterIdentity, Lineage, Manifest, Rehearsed, S3Place, delta::Window,
+        etcd_ansible, folder,
     },
     config::descriptions::AWS_CREDENTIALS,
     name::Name,
@@ -16,8 +16,6 @@ use runtime::diagnostics::sentence;
 use store::Bucket;
 use tf_plugin::provider::DataSource;
 
-/// Maximum size of a manifest, in bytes.
-const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 /// Maximum number of manifests to read. Each takes a request, and three months of backups number in
 /// the thousands.
 const MAX_MANIFESTS: usize = 100;
@@ -161,7 +159,8 @@ async fn find(config: &Config) -> Result<Config, Problem> {
     }
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
-    let catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;
+    let mut catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;
+    bucket.read_manifests(&folder, &mut catalogue, &Lineage::default()).await.map_err(failed)?;
     let recovery_windows = match catalogue.delta_files {
         Some(_) => catalogue.windows().iter().rev().map(recovery_window).collect(),
         None => Attr::Null,
@@ -236,7 +235,7 @@ async fn describe(
     name: &BackupName,
 ) -> Result<Details, store::Error> {
     let path = format!("{folder}{}", name.manifest());
-    let text = bucket.read(&path, MAX_MANIFEST_BYTES).await?;
+    let text = bucket.read(&path, store::MAX_MANIFEST_BYTES).await?;
     let manifest: Manifest = serde_json::from_slice(&text).map_err(|error| {
         store::Error::new(store::Kind::Damaged, format!("reading {path}"), error.to_string())
     })?;

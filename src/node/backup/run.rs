@@ -385,6 +385,7 @@ async fn take(
         client_name: job.client_name.clone(),
         etcd_version: about.version,
         revision_at_least: about.revision,
+        has_quorum: Some(source.fact.linearizable),
         keys,
         size: about.size,
         compression: job.compression,

@@ -99,6 +99,9 @@ fn a_replaced_host_and_an_unmounted_disk_get_no_backup() -> Outcome {
     assert_eq!(snapshots(&scene), before);
     hosts[0].root_text(&TAKE)?;
     assert_eq!(snapshots(&scene).len(), before.len() + 1);
+    let manifest = found(&scene.bucket.path("etcd/demo"), ".json").pop().ok_or("a manifest")?;
+    let manifest: serde_json::Value = serde_json::from_slice(&fs::read(manifest)?)?;
+    assert_eq!(manifest["has_quorum"], false);
     scene.site.down()
 }
 

@@ -2,6 +2,7 @@
 
 mod histories;
 mod remarks;
+mod revisions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,8 @@ pub struct Catalogue {
     written_s: BTreeMap<BackupName, i64>,
     /// The histories of recoveries that were given up.
     abandoned: BTreeSet<String>,
+    /// Of the snapshots whose manifests were read.
+    extents: BTreeMap<BackupName, revisions::Extent>,
 }
 
 /// What a restore returns.
@@ -139,9 +142,12 @@ impl Catalogue {
     }
 
     fn filtered(&self, keep: impl Fn(&str, i64) -> bool) -> Self {
-        let mut backups = self.backups.clone();
-        backups
-            .retain(|(name, _)| keep(&name.cluster_id, name.taken_s) && !self.is_postdated(name));
+        let (mut backups, stale) = (self.backups.clone(), self.stale());
+        backups.retain(|(name, _)| {
+            keep(&name.cluster_id, name.taken_s)
+                && !self.is_postdated(name)
+                && !stale.contains(name)
+        });
         Self {
             snapshots: backups.iter().map(|(name, _)| name.clone()).collect(),
             backups,

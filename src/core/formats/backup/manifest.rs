@@ -29,6 +29,10 @@ pub struct Manifest {
     pub etcd_version: String,
     /// A lower bound: the snapshot stream does not report its exact revision.
     pub revision_at_least: i64,
+    /// Whether that member had quorum. `None` in manifests before 0.6.0, and for other objects than
+    /// snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_quorum: Option<bool>,
     /// The number of keys at that revision, if they were counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
@@ -75,6 +79,7 @@ impl Manifest {
             taken_ms,
             etcd_version: String::new(),
             revision_at_least: 0,
+            has_quorum: None,
             keys: None,
             size: 0,
             sha256: String::new(),
@@ -94,6 +99,14 @@ impl Manifest {
     pub fn required_format(&self) -> u32 {
         let has_passphrase = matches!(self.sealed, Sealed::Passphrase { .. });
         if has_passphrase || !self.compression.is_none() { 2 } else { 1 }
+    }
+
+    /// Whether the member may have missed acknowledged writes. 0.5.0 was the first release to take
+    /// a snapshot without quorum, and did not count its keys. A CA's backup has no revision.
+    pub fn may_lack_quorum(&self) -> bool {
+        let is_uncounted =
+            self.written_by == "0.5.0" && self.keys.is_none() && self.revision_at_least > 0;
+        self.has_quorum.map_or(is_uncounted, |has_quorum| !has_quorum)
     }
 
     /// A lower bound for the size of the object, which also holds after it was re-encrypted.

@@ -256,6 +256,7 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         size: source.size.min(MAX_BYTES),
         limits: source.limits.into_iter().collect(),
         revoked: Some(source.revoked.into_iter().collect()),
+        has_quorum: Some(true),
         ..Manifest::draft(cluster.name.as_str(), &history, &source.node, now_ms())
     }
 }

@@ -17,7 +17,7 @@ use planner::{
     timestamp::rfc3339,
 };
 use runtime::diagnostics::sentence;
-use store::{Bucket, KmsCiphertext, KmsClients};
+use store::{Bucket, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
@@ -27,9 +27,6 @@ use crate::backup::{bucket, local_directory};
 
 /// File extension of encrypted snapshots.
 const SEALED: &str = ".age";
-
-/// Largest manifest, in bytes.
-const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 /// The name of the block, in a cluster and in a CA.
 const BLOCK: AttributeName = planner::backup::RESTORE;
@@ -206,13 +203,14 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
     }
-    let catalogue = match bucket.catalogue(&settings.prefix, &cluster).await {
+    let mut catalogue = match bucket.catalogue(&settings.prefix, &cluster).await {
         // Reading one snapshot needs no permission to list.
         Err(error) if error.kind == store::Kind::Denied && target.is_none() => {
             Catalogue::new(Vec::new(), None)
         }
         listed => listed?,
     };
+    bucket.read_manifests(&folder, &mut catalogue, &subject.lineage).await?;
     let is_latest = from == "latest" && target == Some(delta::RecoveryTarget::Latest);
     if catalogue.delta_files.is_none() && target.is_some() && !is_latest {
         let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));

@@ -198,6 +198,7 @@ impl World {
             client_name: job.client_name.clone(),
             etcd_version: self.desired.version.to_string(),
             revision_at_least: snapshot.point.revision,
+            has_quorum: Some(true),
             size: snapshot.to_text().len() as u64,
             sha256: sha256(snapshot.to_text().as_bytes()),
             sealed: Sealed::Recipients(recipients(job).to_vec()),

@@ -83,6 +83,14 @@ impl Catalogue {
         histories.map(|history| history.incarnation).max().unwrap_or(1)
     }
 
+    /// Each history with each time at which a choice or its alternatives may consider it ended.
+    pub(super) fn cut_offs(&self, lineage: &Lineage) -> BTreeSet<(String, i64)> {
+        let others = self.ids().into_iter().flat_map(|id| self.ends(&Lineage::latest_of(id)));
+        let whole = self.starts().into_keys().map(|history| (history, i64::MAX));
+        let all = self.ends(lineage).into_iter().chain(others).chain(whole);
+        all.map(|(history, end_s)| (history.to_string(), end_s)).collect()
+    }
+
     /// The histories of a lineage, latest first, each with the time at which the next one started.
     /// What it has from then on was written by a superseded cluster.
     pub(super) fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {

@@ -66,6 +66,21 @@ impl Catalogue {
                 name.snapshot()
             )
         }));
+        if self.may_lack_quorum(&choice.snapshot) {
+            sentences.push(
+                "Its member was not known to have quorum, so writes from before that time may be \
+                 missing too."
+                    .to_owned(),
+            );
+        }
+        let stale = self.stale().into_iter().rfind(|name| name.history() == history);
+        sentences.extend(stale.map(|name| {
+            format!(
+                "{} does not count as the latest, because it was taken without quorum and another \
+                 backup has a higher revision.",
+                name.snapshot()
+            )
+        }));
         let unrelated = self
             .ids()
             .into_iter()

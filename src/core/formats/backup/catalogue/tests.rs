@@ -1,8 +1,11 @@
 use super::*;
-use crate::backup::delta::{
-    Entry, Kind,
-    RecoveryTarget::{Latest, Revision, Time},
-    Timeline,
+use crate::backup::{
+    Manifest,
+    delta::{
+        Entry, Kind,
+        RecoveryTarget::{Latest, Revision, Time},
+        Timeline,
+    },
 };
 
 fn name(history: &str, taken_s: i64) -> BackupName {
@@ -202,4 +205,35 @@ fn the_next_recovery_passes_over_an_abandoned_one_even_without_a_state() {
     assert_eq!(chosen(&all, &new, Latest), Ok(name("ar3", 400)));
     assert_eq!(chosen(&all, &new, Time(315)), Ok(name("a", 300)));
     assert!(all.choose(&new, Time(215)).is_err());
+}
+
+#[test]
+fn a_snapshot_without_quorum_is_latest_only_if_no_backup_has_a_higher_revision() {
+    // The first snapshot has revision 100, and its deltas lead to 120.
+    let latest = |has_deltas: bool, later: &[(i64, Option<bool>)]| {
+        let Catalogue { mut files, delta_files, .. } = catalogue(&[("a", 100)]);
+        let taken: BTreeMap<i64, _> = (200..).zip(later.iter().copied()).collect();
+        for name in taken.keys().map(|at_s| name("a", *at_s)) {
+            files.extend([name.snapshot(), name.manifest()].map(listed));
+        }
+        let (mut all, new) =
+            (Catalogue::new(files, delta_files.filter(|_| has_deltas)), Lineage::default());
+        while let Some(name) = all.unread_manifests(&new).pop_first() {
+            let (revision_at_least, has_quorum) =
+                *taken.get(&name.taken_s).unwrap_or(&(100, Some(true)));
+            let (draft, written_by) = (Manifest::draft("k8s", "a", "1", 0), "0.5.0".to_owned());
+            all.add_manifest(
+                name,
+                Some(&Manifest { written_by, revision_at_least, has_quorum, ..draft }),
+            );
+        }
+        chosen(&all, &new, Latest).expect("a backup").taken_s
+    };
+    for without in [Some(false), None] {
+        assert_eq!(latest(false, &[(90, without), (95, without)]), 100);
+        assert_eq!(latest(false, &[(110, without), (105, without)]), 200);
+        assert_eq!(latest(true, &[(110, without)]), 100);
+        assert_eq!(latest(true, &[(130, without)]), 200);
+    }
+    assert_eq!(latest(true, &[(90, Some(true))]), 200);
 }

@@ -416,6 +416,7 @@ mod tests {
             taken_ms: 0,
             etcd_version: "3.5.21".to_owned(),
             revision_at_least: 1,
+            has_quorum: None,
             keys: None,
             size: 1000,
             sha256: String::new(),
