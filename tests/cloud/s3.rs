@@ -8,6 +8,9 @@ use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 use crate::http::{Reply, Request};
 
+/// The most keys in one response of `ListObjectsV2`.
+const PAGE_KEYS: usize = 1000;
+
 /// The bucket's objects and unfinished uploads.
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
@@ -74,8 +77,11 @@ impl Objects {
         let upload = query("uploadId");
         let is_new = !request.headers.contains_key("if-none-match");
         match operation(&request) {
-            "ListObjectsV2" => Reply::new(200, self.list(bucket, &query("prefix"), false)),
-            "ListObjectVersions" => Reply::new(200, self.list(bucket, &query("prefix"), true)),
+            "ListObjectsV2" => {
+                let after = query("continuation-token").max(query("start-after"));
+                Reply::new(200, self.list(bucket, &query("prefix"), &after, false))
+            }
+            "ListObjectVersions" => Reply::new(200, self.list(bucket, &query("prefix"), "", true)),
             "GetObject" => match self.whole.get(&key) {
                 Some(bytes) => Reply::new(200, bytes.clone()),
                 None => error(404, "NoSuchKey"),
@@ -151,7 +157,7 @@ impl Objects {
     }
 
     /// The bucket is not versioned, so each object has the single version `null`.
-    fn list(&self, bucket: &str, prefix: &str, has_versions: bool) -> String {
+    fn list(&self, bucket: &str, prefix: &str, after: &str, has_versions: bool) -> String {
         let (result, entry, version) = if has_versions {
             (
                 "ListVersionsResult",
@@ -161,8 +167,20 @@ impl Objects {
         } else {
             ("ListBucketResult", "Contents", "")
         };
-        let mut text = format!("<{result}><Name>{bucket}</Name><IsTruncated>false</IsTruncated>");
-        for (key, bytes) in self.whole.iter().filter(|(key, _)| key.starts_with(prefix)) {
+        let mut page: Vec<_> = self
+            .whole
+            .iter()
+            .filter(|(key, _)| key.starts_with(prefix) && key.as_str() > after)
+            .collect();
+        let is_truncated = !has_versions && page.len() > PAGE_KEYS;
+        let mut text =
+            format!("<{result}><Name>{bucket}</Name><IsTruncated>{is_truncated}</IsTruncated>");
+        if is_truncated {
+            page.truncate(PAGE_KEYS);
+            let (last, _) = page[PAGE_KEYS - 1];
+            let _ = write!(text, "<NextContinuationToken>{last}</NextContinuationToken>");
+        }
+        for (key, bytes) in page {
             let _ = write!(
                 text,
                 "<{entry}><Key>{key}</Key>{version}<LastModified>{}</LastModified><Size>{}</Size></\

@@ -24,7 +24,7 @@ Text of an unmanaged | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_
 YAML nodes of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
 Nesting of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
 A snapshot | etcd/resources/backup/snapshot.rs | MAX_BYTES
-The manifest of a backup | etcd/resources/restore/mod.rs | MAX_MANIFEST_BYTES
+The manifest of a backup | core/store/catalogue.rs | MAX_MANIFEST_BYTES
 The users and roles | core/host/node.rs | ANSWER_LIMIT
 The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
 An etcd-ansible backup | etcd/resources/restore/backup.rs | ENVELOPE

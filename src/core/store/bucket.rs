@@ -2,6 +2,7 @@
 
 mod checksum;
 mod delete;
+mod list;
 mod put;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -18,11 +19,11 @@ use aws_sdk_s3::{
     Client,
     config::{RequestChecksumCalculation, ResponseChecksumValidation},
     presigning::PresigningConfig,
-    primitives::{ByteStream, DateTime},
+    primitives::ByteStream,
     types::ServerSideEncryption,
 };
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
-use formats::backup::{Credentials, Listed, S3};
+use formats::backup::{Credentials, S3};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -134,35 +135,6 @@ impl Bucket {
     /// Starts the upload of an object of any size.
     pub(crate) fn upload(&self, path: String) -> Upload {
         Upload::new(self.clone(), path)
-    }
-
-    /// Lists all objects under the prefix `folder`, with the prefix removed.
-    pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, Error> {
-        self.list_at_most(folder, MAX_LISTED).await
-    }
-
-    async fn list_at_most(&self, folder: &str, max_objects: usize) -> Result<Vec<Listed>, Error> {
-        let (mut files, mut count) = (Vec::new(), 0);
-        let call = self.client.list_objects_v2().bucket(&self.name).prefix(folder);
-        let mut pages = call.into_paginator().send();
-        while let Some(page) = pages.next().await {
-            let page = page.map_err(|error| self.failed("listing", folder, &error))?;
-            // An empty page counts too, so that every listing ends.
-            count += page.contents().len().max(1);
-            if count > max_objects {
-                return Err(self.too_many("objects", folder, max_objects));
-            }
-            files.extend(page.contents().iter().filter_map(|object| {
-                // No backup has such a name, and names are shown in terminals.
-                let path = object.key().filter(|key| !key.contains(char::is_control))?;
-                Some(Listed {
-                    path: path.strip_prefix(folder)?.to_owned(),
-                    size: u64::try_from(object.size().unwrap_or_default()).unwrap_or_default(),
-                    written_s: object.last_modified().map_or(0, DateTime::secs),
-                })
-            }));
-        }
-        Ok(files)
     }
 
     /// The error for a listing with more than `limit` entries.

@@ -3,9 +3,11 @@
 mod histories;
 mod remarks;
 mod revisions;
+mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use self::search::Search;
 use super::{
     delta::{Chains, Recovery, RecoveryTarget, Unavailable, Window, select},
     history::Lineage,
@@ -25,6 +27,8 @@ pub struct Catalogue {
     pub files: Vec<Listed>,
     /// The listing of the folder of the deltas. `None` if it is unknown.
     pub delta_files: Option<Vec<Listed>>,
+    /// Whether that listing omits deltas that a [`Search`] does not need.
+    pub skips_deltas: bool,
     backups: Vec<(BackupName, u64)>,
     snapshots: BTreeSet<BackupName>,
     chains: Chains,

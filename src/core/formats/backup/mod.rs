@@ -21,7 +21,7 @@ pub use crate::{
     identity::{ClusterIdentity, Relation},
     timestamp::rfc3339 as instant,
 };
-pub use catalogue::{Catalogue, Choice};
+pub use catalogue::{Catalogue, Choice, Search};
 pub use compression::Compression;
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use history::{Fence, Lineage};

@@ -1,7 +1,7 @@
 //! Stores that implement only a part of the S3 API.
 
 use cloud::{Cloud, Fault};
-use formats::backup::{Credentials, S3};
+use formats::backup::{Credentials, Listed, S3};
 
 use super::*;
 
@@ -122,9 +122,9 @@ async fn refuses_a_listing_or_an_object_beyond_the_limit() {
     for path in ["k8s/a", "k8s/b"] {
         upload(&bucket, path, 1).await.expect("uploaded");
     }
-    let listed = bucket.list_at_most("k8s/", 2).await;
-    assert_eq!(listed.expect("at the limit").len(), 2);
-    let refused = bucket.list_at_most("k8s/", 1).await;
+    let listed = bucket.list_at_most("k8s/", 2, |_| None).await;
+    assert_eq!(listed.expect("at the limit").files.len(), 2);
+    let refused = bucket.list_at_most("k8s/", 1, |_| None).await;
     let refused = refused.expect_err("beyond the limit").to_string();
     assert!(
         refused

@@ -11,7 +11,7 @@ use model::{AttributeName, Problem, Problems};
 use planner::{
     backup::{
         BackupName, Catalogue, Choice, Kms, Lineage, MANIFEST_FORMAT, Manifest, RestoreConfig,
-        RestoreSource, S3, Sealed, delta, folder,
+        RestoreSource, S3, Sealed, Search, delta, folder,
     },
     name::Name,
     timestamp::rfc3339,
@@ -203,20 +203,20 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
     }
-    let mut catalogue = match bucket.catalogue(&settings.prefix, &cluster).await {
+    let search = Search { lineage: &subject.lineage, snapshot: named(&folder, from)?, target };
+    let catalogue = match Box::pin(bucket.search(&settings.prefix, &cluster, &search)).await {
         // Reading one snapshot needs no permission to list.
         Err(error) if error.kind == store::Kind::Denied && target.is_none() => {
             Catalogue::new(Vec::new(), None)
         }
         listed => listed?,
     };
-    bucket.read_manifests(&folder, &mut catalogue, &subject.lineage).await?;
     let is_latest = from == "latest" && target == Some(delta::RecoveryTarget::Latest);
     if catalogue.delta_files.is_none() && target.is_some() && !is_latest {
         let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));
         return Err(store::Error::new(store::Kind::Denied, doing, "access is denied").into());
     }
-    let choice = match choose(&catalogue, &subject.lineage, &folder, from, target) {
+    let choice = match catalogue.find(&search).map_err(Error::from) {
         Err(ambiguous) if !catalogue.snapshots().is_empty() => return Err(ambiguous),
         Err(_) if from == "latest" => {
             Err(Error::Config(format!("there is no backup in s3://{}/{folder}", settings.bucket)))
@@ -275,15 +275,10 @@ fn check_name(manifest: &Manifest, name: &BackupName) -> Result<(), Error> {
     )))
 }
 
-fn choose(
-    catalogue: &Catalogue,
-    lineage: &Lineage,
-    folder: &str,
-    from: &str,
-    target: Option<delta::RecoveryTarget>,
-) -> Result<Choice, Error> {
-    if let ("latest", Some(target)) = (from, target) {
-        return Ok(catalogue.choose(lineage, target)?);
+/// The snapshot that `from` names, unless it is `latest`.
+fn named(folder: &str, from: &str) -> Result<Option<BackupName>, Error> {
+    if from == "latest" {
+        return Ok(None);
     }
     // Accept the full path, as in the log and the `location` output, or a path relative to the
     // folder.
@@ -291,10 +286,7 @@ fn choose(
     let (snapshot, _) = BackupName::parse(path).ok_or_else(|| {
         Error::Config(format!("\"{from}\" is not the path of a backup under {folder}"))
     })?;
-    Ok(match target {
-        Some(target) => catalogue.starting_at(&[snapshot].into(), target)?,
-        None => Choice { snapshot, recovery: None },
-    })
+    Ok(Some(snapshot))
 }
 
 /// A backup on the local machine, with its manifest if that is stored next to it.

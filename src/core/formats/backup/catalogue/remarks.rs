@@ -47,10 +47,12 @@ impl Catalogue {
             let end = self.starting_at(&[choice.snapshot.clone()].into(), RecoveryTarget::Latest);
             let end = end.ok().filter(|end| is_later(end) && end.at_s() < latest.at_s());
             sentences.push("Later writes are not restored.".to_owned());
-            sentences.extend(end.map(|end| format!("Its deltas continue until {}.", from(&end))));
+            let until = if self.skips_deltas { "at least until" } else { "until" };
+            sentences.extend(end.map(|end| format!("Its deltas continue {until} {}.", from(&end))));
             sentences.push(format!("The latest recovery point is that of {}.", from(&latest)));
         }
-        sentences.extend(current.unreachable_delta_s(&choice.snapshot.cluster_id).map(|at_s| {
+        let unreachable_s = current.unreachable_delta_s(&choice.snapshot.cluster_id);
+        sentences.extend(unreachable_s.filter(|_| !self.skips_deltas).map(|at_s| {
             format!(
                 "Deltas were saved until {}, but no unbroken chain leads to them from this \
                  snapshot.",

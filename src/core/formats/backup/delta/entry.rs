@@ -93,7 +93,7 @@ impl Entry {
     }
 
     /// The entry that an object belongs to: itself, or the delta of a manifest.
-    pub(super) fn owning(path: &str) -> Option<Self> {
+    pub(in crate::backup) fn owning(path: &str) -> Option<Self> {
         match path.strip_suffix(MANIFEST) {
             Some(stem) => Self::parse(&format!("{stem}{DELTA}")),
             None => Self::parse(path),
