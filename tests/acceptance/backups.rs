@@ -1,6 +1,7 @@
 //! Backups go to a real S3 server from one host at a time, and can be restored with stock tools
 //! only.
 
+mod ca_hosts;
 mod etcd_ansible;
 mod frozen_chains;
 mod history;

@@ -13,6 +13,7 @@ pub mod domain;
 pub mod duration;
 pub mod error;
 pub mod etcd_request;
+pub mod generation;
 pub mod health;
 pub mod identity;
 pub mod issuer;

@@ -56,7 +56,7 @@ pub(crate) fn read_rules(
     Ok(ReadRulesResponse { rules: rules.iter().map(Rules::to_json).collect() })
 }
 
-/// Saves a change that was just made through this host, and the marker of a new incarnation.
+/// Saves a change that was just made through this host, and any marker that is missing.
 pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccessResponse, Failed> {
     let (ledger, mut results) = (Ledger::current(root)?, Vec::new());
     let names = ledger

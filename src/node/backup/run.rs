@@ -121,7 +121,7 @@ async fn back_up_and_prune(
 /// successor. Returns the failure.
 async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str) -> String {
     let mut failed = standing::superseded(job, marker);
-    if job.directory.is_some() {
+    if job.directory.is_some() && job.ca_directory.is_none() {
         prune::directory(root, job);
         let copy = Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true)).await;
         failed = with_local_copy(failed, copy.ok().map(|done| done.place).as_deref());

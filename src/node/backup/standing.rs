@@ -1,7 +1,10 @@
-//! Whether this host may still act for its cluster (ADR 42).
+//! Whether this host may still act for its cluster or CA (ADR 42).
+
+use std::os::unix::fs::MetadataExt as _;
 
 use formats::{
-    backup::{Fence, Job, Secrets},
+    backup::{CaMarker, Fence, Job, Secrets, job_file},
+    generation::Generation,
     member,
 };
 
@@ -14,7 +17,7 @@ use crate::{
     files::{bounded, root::Root},
     observe,
     proto::failure::Kind,
-    state::lock,
+    state::{ledger::Ledger, lock},
 };
 
 /// What a run may do.
@@ -35,11 +38,7 @@ pub(super) enum Standing {
 /// `is_forced` lets a host without a serving member write, which may save the last copy of the
 /// data.
 pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: bool) -> Standing {
-    // Any node of a CA has its keys, and its backups are named after its root.
-    if job.ca_directory.is_some() {
-        return Standing::Current;
-    }
-    let doubt = doubt(root, job).await;
+    let doubt = if job.ca_directory.is_some() { None } else { doubt(root, job).await };
     let mut outage = None;
     if let Some(why) = doubt.as_ref().filter(|_| !is_forced && !is_applying(root, job)) {
         let Err(failed) = source::find(root, &source::request(job)).await else {
@@ -49,7 +48,7 @@ pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: boo
         };
         outage = Some(failed);
     }
-    match (fence(job, secrets).await, outage) {
+    match (fence(root, job, secrets).await, outage) {
         (Ok(Some(marker)), _) => Standing::Superseded(marker),
         (_, Some(failed)) => Standing::Failed(failed),
         (Ok(None), None) => doubt.map_or(Standing::Current, Standing::Unconfirmed),
@@ -73,22 +72,44 @@ async fn doubt(root: &Root, job: &Job) -> Option<String> {
 
 /// Whether an apply has started this run, which shows that the host is one of the nodes.
 fn is_applying(root: &Root, job: &Job) -> bool {
-    let owner = format!("etcd_backup_schedule/{}", job.name);
-    lock::all(root).iter().any(|(name, _)| *name == owner)
+    lock::all(root).iter().any(|(name, _)| *name == owner(job))
+}
+
+fn owner(job: &Job) -> String {
+    format!("etcd_backup_schedule/{}", job.name)
+}
+
+fn ca_marker(root: &Root, job: &Job) -> Result<CaMarker, Failed> {
+    let (owner, place) = (owner(job), root.at(&job_file(&job.name)));
+    let id = Ledger::current(root)?.owners.get(&owner).map(|entry| entry.id.clone());
+    let id =
+        id.ok_or_else(|| Failed::invalid(&owner, format!("the ledger does not list {owner}")))?;
+    let file = place.metadata().map_err(|error| Failed::io("reading", &place, &error))?;
+    let record = bounded::text(&root.at(&Generation::path(&owner)));
+    let generation = Generation::number_in(record.as_deref(), &id);
+    Ok(CaMarker { id, generation, installed_s: file.mtime() })
 }
 
 /// The location of a marker that supersedes this history. Otherwise ensures its own.
-async fn fence(job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
+async fn fence(root: &Root, job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
     let Some(bucket) = open(job, secrets.writing.as_ref()).await.map_err(store_failure)? else {
         return Ok(None);
     };
-    let (folder, history) = (job.folder(), job.history());
-    let listed = bucket.list(&format!("{folder}{}", history.marker_prefix())).await;
-    match history.fence(&listed.map_err(store_failure)?) {
+    let list = async |prefix: String| bucket.list(&prefix).await.map_err(store_failure);
+    let (mut folder, history) = (job.folder(), job.history());
+    let (fence, own) = if job.ca_directory.is_some() {
+        folder += &CaMarker::prefix(job);
+        // In this order, an apply that ends meanwhile cannot supersede its own hosts.
+        let (listed, own) = (list(folder.clone()).await?, ca_marker(root, job)?);
+        (own.fence(&listed, is_applying(root, job)), own.name())
+    } else {
+        (history.fence(&list(folder.clone() + &history.marker_prefix()).await?), history.marker())
+    };
+    match fence {
         Fence::Current => Ok(None),
         Fence::Superseded(marker) => Ok(Some(format!("s3://{}/{folder}{marker}", bucket.name()))),
         Fence::Unmarked => {
-            let created = bucket.create(&(folder + &history.marker()), Vec::new()).await;
+            let created = bucket.create(&(folder + &own), Vec::new()).await;
             created.map(|_| None).map_err(store_failure)
         }
     }
@@ -96,6 +117,18 @@ async fn fence(job: &Job, secrets: &Secrets) -> Result<Option<String>, Failed> {
 
 /// The failure of a run whose history has ended.
 pub(super) fn superseded(job: &Job, marker: &str) -> Failed {
+    if job.ca_directory.is_some() {
+        let message = format!(
+            "this host has missed an apply of backup schedule {}, so it is superseded and uploads \
+             nothing, as {marker} shows",
+            job.name
+        );
+        return Failed::new(Kind::Conflict, job.cluster.as_str(), message).hint(
+            "If this host was replaced, erase its disk, which has the CA's keys. Otherwise apply. \
+             If that fails too, another state backs up this CA under the same name: destroy its \
+             schedule, and delete the objects in that folder.",
+        );
+    }
     let message = format!(
         "cluster {} was recovered elsewhere, so this one is superseded and uploads nothing, as \
          {marker} shows",

@@ -44,6 +44,7 @@ pub(crate) struct Blueprint {
     pub(crate) omits_machines: bool,
     /// Whether the cluster leaves `deletion_protection` unset.
     pub(crate) has_default_protection: bool,
+    pub(crate) backs_up_ca: bool,
     /// How often the user has changed each of these.
     pub(crate) rules: usize,
     pub(crate) certificate: usize,
@@ -122,6 +123,20 @@ impl Blueprint {
             ),
         ];
         resources.extend(self.has(Feature::Rbac).then(|| (RBAC.to_owned(), self.rbac())));
+        if self.backs_up_ca {
+            resources.push((
+                "etcd_backup_schedule.ca".to_owned(),
+                json!({
+                    "name": "ca",
+                    "issuer": "${etcd_step_ca.main.issuer}",
+                    "schedule": "daily",
+                    "recipients": [bucket::recipient()],
+                    "s3": s3(),
+                    "secrets_version": 1,
+                    "deletion_protection": false,
+                }),
+            ));
+        }
         if self.has(Feature::Client) {
             let directory = format!("/etc/app{}", self.certificate);
             resources.push((

@@ -71,6 +71,7 @@ impl Run {
             Event::LoseContact => self.plan_without_contact().await?,
             Event::FailRecovery => return self.fail_recovery().await,
             Event::ReinstallAll => return self.reinstall_all().await,
+            Event::ReturnCaHost => return self.return_ca_host().await,
             Event::MoveBack => return self.move_back().await,
             Event::MoveUnsaved => self.move_unsaved().await?,
             Event::AbandonRecovery => return self.abandon_recovery().await,
@@ -235,6 +236,7 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         | Event::FailRecovery
         | Event::ReinstallAll
         | Event::MoveBack
+        | Event::ReturnCaHost
         | Event::MoveUnsaved
         | Event::AbandonRecovery
         | Event::DiscardResults

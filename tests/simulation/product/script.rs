@@ -86,6 +86,8 @@ named_enum! {
     MoveBack = "move-back",
     /// All members move to other machines, and the state lacks that apply.
     MoveUnsaved = "move-unsaved",
+    /// The host of the CA's standby is replaced, returns, and backs up the CA.
+    ReturnCaHost = "return-ca-host",
     /// The hosts return just after a recovery, and the user goes back to the earlier state.
     AbandonRecovery = "abandon-recovery",
 }

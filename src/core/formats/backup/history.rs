@@ -5,7 +5,7 @@ use super::listed::Listed;
 use crate::identity::{ClusterIdentity, Relation};
 
 /// The subfolder of a cluster's folder that has the markers.
-const MARKERS: &str = "incarnations/";
+pub(super) const MARKERS: &str = "incarnations/";
 
 impl<'a> ClusterIdentity<'a> {
     /// The history of a marker, whose path is relative to the cluster's folder.

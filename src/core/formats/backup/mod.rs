@@ -1,6 +1,7 @@
 //! Backup formats: jobs, file names, manifests and retention.
 
 pub mod access;
+mod ca_marker;
 mod catalogue;
 mod compression;
 pub mod delta;
@@ -21,6 +22,7 @@ pub use crate::{
     identity::{ClusterIdentity, Relation},
     timestamp::rfc3339 as instant,
 };
+pub use ca_marker::CaMarker;
 pub use catalogue::{Catalogue, Choice, Search};
 pub use compression::Compression;
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};

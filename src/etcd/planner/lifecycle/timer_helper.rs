@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Raise it only for a safety repair that the changelog names. Every resource then plans one step.
-const OLDEST_SAFE_VERSION: Version = Version::new(0, 5, 0);
+const OLDEST_SAFE_VERSION: Version = Version::new(0, 6, 0);
 
 /// The nodes whose timers run a helper that lacks a safety repair, each with its version. An
 /// unreachable host is repaired when it is back.
@@ -74,7 +74,7 @@ mod tests {
 
     fn upgraded(change: impl Fn(&mut Observed)) -> View<Desired> {
         let (before, mut facts) = (desired(3), observed(&desired(3)));
-        for (node, version) in [("1", "0.4.0"), ("2", "0.5.0"), ("3", "0.2.1")] {
+        for (node, version) in [("1", "0.5.0"), ("2", "0.6.0"), ("3", "0.2.1")] {
             version.clone_into(&mut host_mut(&mut facts, node).other_timer_helper);
         }
         change(&mut facts);

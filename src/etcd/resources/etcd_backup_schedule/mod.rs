@@ -23,8 +23,12 @@ use runtime::{
 };
 use tf_plugin::provider::Change;
 
-use crate::on_hosts::{
-    Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
+use crate::{
+    backup::access,
+    on_hosts::{
+        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
+    },
+    remote::hosts::Hosts,
 };
 
 pub(crate) struct EtcdBackupSchedule;
@@ -112,6 +116,14 @@ impl Kind for EtcdBackupSchedule {
 
     async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
         run_steps::<Self>(job, limits).await
+    }
+
+    /// Writes the marker that stops a CA's former hosts. After a failure, the next timer does.
+    async fn after_generation(hosts: &Hosts, desired: &Desired) {
+        let subject = &desired.cluster;
+        if subject.ca_directory.is_some() && desired.s3.is_some() {
+            access::save(hosts, hosts.keys().collect(), &subject.name, &subject.id).await;
+        }
     }
 
     async fn after_removal(target: &Target<Desired>) -> Problems {

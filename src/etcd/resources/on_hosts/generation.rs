@@ -141,4 +141,5 @@ pub(super) async fn record<K: Kind>(
             tracing::warn!(error = error.line(), "a host has not recorded generation {number}");
         }
     }
+    K::after_generation(hosts, desired).await;
 }

@@ -231,6 +231,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
+    /// Publishes the generation that an update has just recorded on the hosts.
+    async fn after_generation(_hosts: &Hosts, _desired: &Self::Desired) {}
+
     /// Notifies related resources after the removal.
     async fn after_removal(_target: &Target<Self::Desired>) -> Problems {
         Problems::new()

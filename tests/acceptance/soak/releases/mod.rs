@@ -20,7 +20,7 @@ const GUIDE: &str = "docs/guides/getting-started.md";
 /// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
 const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
-/// The repair of 0.5.0, which every earlier release needs.
+/// The repair that every earlier release needs.
 const TIMER_HELPER: &str = "update etcd-node for the timers on ";
 
 /// The changelog's "Upgrading from a pre-release build".

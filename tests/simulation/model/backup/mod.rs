@@ -2,6 +2,7 @@
 //! model's.
 
 pub(crate) mod bucket;
+mod ca;
 pub(crate) mod others;
 mod schedule;
 pub(crate) mod snapshot;

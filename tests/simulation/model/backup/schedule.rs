@@ -54,7 +54,9 @@ impl World {
         };
         let mut job: Job = serde_json::from_str(&file.content)
             .or_else(|error| failed(Kind::BrokenFile, error.to_string()))?;
-        job.use_incarnation(self.hosts[key].incarnation());
+        if job.ca_directory.is_none() {
+            job.use_incarnation(self.hosts[key].incarnation());
+        }
         Ok(job)
     }
 
@@ -185,7 +187,7 @@ impl World {
         ))
     }
 
-    fn backup_name(&self, job: &Job) -> BackupName {
+    pub(super) fn backup_name(&self, job: &Job) -> BackupName {
         BackupName {
             taken_s: self.now_ms / 1000,
             cluster_id: job.cluster_id.clone(),
@@ -222,10 +224,15 @@ impl World {
 
     /// Takes a backup, and records it on the host.
     pub(crate) fn run_schedule(&mut self, key: &NodeKey, job: &Job) -> CallResult<String> {
-        self.fence(job)?;
+        let object = if job.ca_directory.is_some() {
+            self.back_up_ca(&self.hosts[key].clone(), job)?
+        } else {
+            self.fence(job)?;
+            self.back_up(key, job)?.0
+        };
         let record = Record {
             format: backup::RECORD_FORMAT,
-            object: self.back_up(key, job)?.0,
+            object,
             verified_ms: self.now_ms,
             fingerprint: job.fingerprint(),
             ..Record::default()
@@ -238,6 +245,9 @@ impl World {
     }
 
     pub(crate) fn save_access(&mut self, key: &NodeKey, job: &Job) -> CallResult {
+        if job.ca_directory.is_some() {
+            return self.fence_ca(&self.hosts[key].clone(), job);
+        }
         self.fence(job)?;
         let (rules, revoked) = (self.database.rules.stored(), self.hosts[key].revoked());
         if job.s3.is_some() && (rules.revision > 1 || !revoked.is_empty()) {

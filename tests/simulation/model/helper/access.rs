@@ -70,8 +70,10 @@ pub(super) async fn save_access(
 ) -> Answer<wire::SaveAccessResponse> {
     helper
         .on_host(move |world, key| {
-            let job =
-                world.job(key, "k8s").ok().filter(|job| job.history().id == request.cluster_id);
+            let job = ["k8s", "ca"]
+                .into_iter()
+                .flat_map(|name| world.job(key, name))
+                .find(|job| job.history().id == request.cluster_id);
             job.iter().try_for_each(|job| world.save_access(key, job))?;
             Ok(wire::SaveAccessResponse { schedules: job.is_some().into() })
         })

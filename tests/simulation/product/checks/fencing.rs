@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::Check;
+use super::{Check, Finding};
 use crate::{
     model::{names, world::World},
-    product::{blueprint::key, run::Run},
+    product::{
+        blueprint::{CA_HOST, STANDBY_HOST, key},
+        run::Run,
+        script::Feature,
+    },
 };
 
 fn objects_of(world: &World, history: &str) -> BTreeMap<String, Vec<u8>> {
@@ -14,6 +18,29 @@ fn objects_of(world: &World, history: &str) -> BTreeMap<String, Vec<u8>> {
 }
 
 impl Run {
+    pub(in crate::product) async fn return_ca_host(&mut self) -> Result<bool, Finding> {
+        if !self.user.blueprint.has(Feature::Standby) {
+            return Ok(false);
+        }
+        self.user.blueprint.backs_up_ca = true;
+        self.converge().await?;
+        let installed = |world: &World, host| {
+            (world.hosts[&key(host)].clone(), world.job(&key(host), "ca").expect("a job"))
+        };
+        let replaced = installed(&self.world(), STANDBY_HOST);
+        self.world().assign_new_host(&key(STANDBY_HOST));
+        self.converge().await?;
+
+        let (mut world, user) = self.parts();
+        user.blueprint.backs_up_ca = false;
+        let hosts = [replaced, installed(&world, STANDBY_HOST), installed(&world, CA_HOST)];
+        match hosts.map(|(host, job)| world.back_up_ca(&host, &job).is_ok()) {
+            [false, true, true] => Ok(true),
+            [true, ..] => Err(Check::Fencing.finding("a replaced host has backed up the CA")),
+            _ => Err(Check::Fencing.finding("a current host cannot back up the CA")),
+        }
+    }
+
     /// Days later, every lost host boots and runs its timer. Returns false if there is none.
     pub(in crate::product) fn return_lost_hosts(&mut self) -> bool {
         let (mut world, mut findings) = (self.world(), Vec::new());

@@ -31,6 +31,12 @@ impl Generation {
     /// A creation writes no record, because no state can be behind it.
     pub const FIRST: u32 = 1;
 
+    /// The generation of the resource `id` on a host whose file has this text, or is missing.
+    pub fn number_in(text: Option<&str>, id: &str) -> u32 {
+        let record = text.and_then(|text| serde_json::from_str::<Self>(text).ok());
+        record.filter(|record| record.id == id).map_or(Self::FIRST, |record| record.number)
+    }
+
     /// The file of a resource, by its owner name in the ledger.
     pub fn path(owner: &str) -> String {
         format!("/etc/etcd-node/generation-{}.json", owner.replace('/', "-"))
