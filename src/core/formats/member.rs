@@ -20,6 +20,9 @@ pub fn cluster_of(owner: &str) -> Option<Name> {
 /// The transient unit that runs while a host is drained.
 pub const DRAIN_UNIT: &str = "etcd-node-drain.service";
 
+/// The drop-in below `/run` that keeps a drained member from starting.
+pub const DRAIN_DROP_IN: &str = "zz-etcd-node-drain.conf";
+
 /// The command that ends a drain. The helper is not on the `PATH`.
 pub const RESUME_COMMAND: &str = "/opt/etcd-node/current/etcd-node resume";
 

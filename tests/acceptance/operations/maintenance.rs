@@ -41,10 +41,28 @@ fn a_drain_excludes_other_drains_and_applies_and_writes_no_key() -> Outcome {
     expect_refusal(&hosts[0], "etcd-demo-3 is not healthy");
     assert!(is_active("etcd-demo-1") && is_active("etcd-single-1"));
     assert!(hosts[2].root_text(&[HELPER, "drain"])?.contains("already stopped"));
+    // A drained host does not leave either, even if the process of its drain has been killed.
+    hosts[2].root_text(&[
+        "sh",
+        "-ec",
+        "systemctl stop etcd-node-drain; systemctl start etcd-demo-3",
+    ])?;
+    super::nodes::on(&site, &[1, 2])?;
+    site.apply()?.expect_output(&format!("Error: Cluster demo: {} is drained", hosts[2].address()));
+    assert_eq!(site.member(1).etcdctl(&["member", "list"])?.lines().count(), 3);
+    assert!(hosts[2].root_text(&["systemctl", "is-active", "etcd-demo-3"]).is_err());
+    super::nodes::on(&site, &[1, 2, 3])?;
     hosts[2].root_text(&[HELPER, "resume"])?;
 
     let report = hosts[0].root_text(&[HELPER, "drain", "--wait", "1m"])?;
     assert!(report.contains("warning: cluster single has no other member"), "{report}");
+    hosts[0].root_text(&[
+        "systemd-run",
+        "--wait",
+        "-pWants=etcd-demo-1.service",
+        "-pAfter=etcd-demo-1.service",
+        "true",
+    ])?;
     assert!(!is_active("etcd-demo-1") && !is_active("etcd-single-1"));
     assert!(hosts[0].root_text(&[HELPER, "drain"])?.contains("already drained"));
     expect_refusal(&hosts[1], "etcd-demo-1 is not healthy");

@@ -15,6 +15,8 @@ pub enum Stage {
     PlanJoin,
     /// Just before a change.
     Change,
+    /// Just before a change that removes hosts, with the facts of those hosts only.
+    Departure,
     /// During a refresh.
     Read,
     /// Just before a removal.

@@ -156,6 +156,7 @@ impl Kind for EtcdCluster {
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
         match stage {
             Stage::PlanCreation | Stage::Creation | Stage::PlanJoin => observe::first(desired, key),
+            Stage::Departure => observe::drain(desired, key),
             _ => observe::request(desired, key),
         }
     }

@@ -5,11 +5,41 @@ use std::sync::Arc;
 use futures::future::join_all;
 use host::Patience;
 use model::{Problems, Severity};
-use planner::{etcd_cluster::names, lifecycle::on_hosts::OnHosts, observation::observed::Observed};
+use planner::{
+    etcd_cluster::names,
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::{facts::Fact, observed::Observed},
+};
 use tf_plugin::provider::Change;
 
-use super::{Kind, Target, delete::remove_from_hosts, settings::Hosted as _};
-use crate::context::Context;
+use super::{
+    Kind, Target, delete::remove_from_hosts, observe::PROBE_TIMEOUT, settings::Hosted as _,
+};
+use crate::{context::Context, remote::facts::from_response};
+
+/// Checks the hosts that are cleaned up last, while nothing has changed yet. One that cannot be
+/// observed is no obstacle to its replacement.
+pub(super) async fn check_leaving<K: Kind>(
+    context: &Arc<Context>,
+    change: &Change<K::Config>,
+    desired: &K::Desired,
+    known: &Observed,
+) -> Problems {
+    let Ok(Some(Target { hosts, desired, .. })) = &leaving::<K>(context, change, desired) else {
+        return Problems::new();
+    };
+    let keys = hosts.keys().filter(|key| K::Desired::LEAVES_LAST && known.host(key).is_some());
+    let observations = keys.map(|key| async move {
+        let observation = hosts.observe(key, K::request(desired, key, Stage::Departure));
+        let response = tokio::time::timeout(PROBE_TIMEOUT, observation).await.ok()?.ok()?;
+        Some((key.clone(), Fact::Known(from_response(response, &desired.owner()))))
+    });
+    let facts = join_all(observations).await.into_iter().flatten().collect();
+    K::Desired::check(Stage::Departure, &View::of(desired.clone(), Observed::of(facts)))
+}
 
 /// Removes the resource from hosts that are no longer among its nodes. A failure is only a warning
 /// for a cluster or a CA, which has already excluded those hosts.

@@ -24,7 +24,7 @@ use super::{
     Job, Kind, RunResult, Target,
     create::recreate,
     generation,
-    leaving::{leave, leaving, try_dead_hosts},
+    leaving::{check_leaving, leave, leaving, try_dead_hosts},
     machines::Machines,
     observe::unobserved,
     settings::{Hosted as _, is_unchanged, updated, with_settings, without_hosts},
@@ -54,6 +54,12 @@ pub(super) async fn update<K: Kind>(
         if !machines.probed.is_empty() {
             (change.prior, change.private) =
                 (machines.prior, machines.known.store_planned(&machines.known.store(), &passed));
+        }
+        if let Some(desired) = &planned.desired {
+            let refusal = check_leaving::<K>(&context, &change, desired, &known).await;
+            if refusal.has_errors() {
+                return updated(change, Err(refusal));
+            }
         }
     }
     if let Some(result) = recreate::<K>(setup, &change).await {

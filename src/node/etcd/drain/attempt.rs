@@ -10,7 +10,10 @@ use formats::{member::RESUME_COMMAND, timestamp::rfc3339};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::members::{self, Member};
+use super::{
+    members::{self, Member},
+    start_guard,
+};
 use crate::{
     client, clock,
     etcd::{
@@ -82,10 +85,14 @@ pub(super) async fn run(root: &Root) -> Result<(Outcome, Vec<Lock>), Outcome> {
     if first_grant.elapsed() > LEASE_TTL / 2 {
         return Err(Outcome::NotNow("the clusters respond too slowly".to_owned()));
     }
-    if let Err(refusal) = stop_all(root, &running).await {
+    if let Err(refusal) = stop_all(root, &running, &down).await {
         let members: Vec<Member> = running.into_iter().map(|one| one.member).collect();
-        blocking("drain", move || members.iter().map(Member::start).fold(Ok(()), Result::and))
-            .await?;
+        let root = root.clone();
+        blocking("drain", move || {
+            let removed = start_guard::remove(&root);
+            members.iter().map(Member::start).fold(removed, Result::and)
+        })
+        .await?;
         return Err(refusal);
     }
     let mut lines: Vec<String> =
@@ -182,7 +189,21 @@ async fn take_lease(root: &Root, running: &Running) -> Result<(), Outcome> {
 
 /// Stops the members, and checks that the others still serve: one may have started to defragment at
 /// the same moment.
-async fn stop_all(root: &Root, running: &[Running]) -> Result<(), Outcome> {
+async fn stop_all(root: &Root, running: &[Running], down: &[Member]) -> Result<(), Outcome> {
+    let units: Vec<String> =
+        running.iter().map(|one| &one.member).chain(down).map(Member::unit).collect();
+    let (at, down) = (root.clone(), down.to_vec());
+    blocking("drain", move || {
+        start_guard::install(&at, &units)?;
+        for member in &down {
+            if member.is_up()? {
+                let message = format!("member {} has just been started", member.name);
+                return Err(Failed::new(Kind::NotYet, &member.name, message));
+            }
+        }
+        Ok(())
+    })
+    .await?;
     let stops = running.iter().map(|one| {
         let (member, version) = (one.member.clone(), one.fact.version.clone());
         blocking("drain", move || member.stop(&version))

@@ -66,7 +66,7 @@ fn without_names(root: &Root, owner: &Owner, name: &str, configuration: &str) ->
 }
 
 impl Member {
-    fn unit(&self) -> String {
+    pub(super) fn unit(&self) -> String {
         format!("{}.service", self.name)
     }
 

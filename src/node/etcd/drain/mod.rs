@@ -6,6 +6,7 @@
 
 mod attempt;
 mod members;
+mod start_guard;
 
 use std::{
     env, fs,
@@ -188,6 +189,7 @@ fn end_drain(root: &Root) -> Result<Vec<Member>, Failed> {
         let _only_command = exclude_other_commands(root)?;
         end_unit()?;
     }
+    start_guard::remove(root)?;
     Ok(members)
 }
 

@@ -15,7 +15,7 @@ use model::Problems;
 use self::{
     access::{announcement, password_only},
     changes::{ca_rotation, migration, readdress},
-    hosts::superseded,
+    hosts::{drained, superseded},
     new_cluster::{leftovers, unsupported},
 };
 use crate::{
@@ -88,6 +88,7 @@ const CHECKS: &[Row<Find>] = &[
     // the others.
     row(&[Stage::PlanChange], checks::changed_machines),
     row(&[Stage::Change], checks::machines),
+    row(&[Stage::Departure, Stage::Change], drained::refuse),
     // Not an error at plan time, because a destroy plans first.
     row(&[Stage::Change], checks::reissued_root),
     row(&[Stage::PlanChange], checks::planned_rotation),

@@ -8,7 +8,10 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         names,
-        preflight::{access::password_only, hosts::loopback},
+        preflight::{
+            access::password_only,
+            hosts::{drained, loopback},
+        },
         spec::config::Config,
         state::{
             cluster::ClusterState,
@@ -41,19 +44,13 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
     unrenewable(state, &what, problems);
     hung(state, &what, problems);
     unmanaged_members(state, &what, problems);
+    let mut drains = drained::errors(state);
+    drains.set_severity(model::Severity::Warning);
+    problems.extend(drains);
     for (key, node) in &desired.nodes {
         let Some(host) = state.host(key) else {
             continue;
         };
-        if state.is_drained(key) {
-            problems
-                .warning(
-                    Path::NONE,
-                    format!("{what}: {} is drained", node.host),
-                    "An apply that changes the cluster fails until the drain has ended.",
-                )
-                .hint(format!("Reboot that host, or run `sudo {}` there.", names::RESUME_COMMAND));
-        }
         disk_space::warn_if_full(&what, &node.host, host, problems);
         if let Some(etcd) = &host.etcd
             && is_nearly_full(desired, etcd.database_size_bytes)

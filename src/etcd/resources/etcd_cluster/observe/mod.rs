@@ -352,6 +352,12 @@ pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
+/// Queries whether a host is drained.
+pub(super) fn drain(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let units = vec![names::unit(&desired.name, key), names::DRAIN_UNIT.to_owned()];
+    ObserveRequest { units, ..ObserveRequest::default() }
+}
+
 /// Queries the existence and permissions of files, and a user's account.
 pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     let query = |path| FileQuery { path, content: false };

@@ -1,6 +1,7 @@
 //! Checks of the hosts of a cluster, including lost and unobserved ones.
 
 pub(crate) mod data_directories;
+pub(crate) mod drained;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
 pub(crate) mod machine_loss;
