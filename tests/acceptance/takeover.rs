@@ -364,7 +364,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
         let plan = site.plan()?;
         plan.expect_output(
             "etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes \
-             /var/lib/etcd/etcd-demo-3",
+             /var/lib/etcd-members/etcd-demo-3",
         );
         // Debian's is the only true difference.
         plan.expect_output("Options that change: version from 3.5.16 to 3.5.21.");

@@ -33,7 +33,7 @@ pub(crate) use directory::{
 pub(crate) use file::{DesiredFile, Sharing};
 pub(crate) use label::Written;
 pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
-pub(crate) use mount::check_mounted;
+pub(crate) use mount::{check_mounted, mount_point};
 pub(crate) use timer_helper::{
     CURRENT, describe as describe_timer_helper, version as timer_helper_version,
 };

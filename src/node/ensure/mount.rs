@@ -1,4 +1,4 @@
-//! Detects disks that are in /etc/fstab but not mounted.
+//! Mount points, and disks that are in /etc/fstab but not mounted.
 
 use std::path::Path;
 
@@ -40,6 +40,16 @@ pub(crate) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
         "Run `mount {point}` on this host, or remove it from /etc/fstab if the disk is lost. Then \
          apply again."
     )))
+}
+
+/// The mount point that `path` is under, or would be if it were created.
+pub(crate) fn mount_point(root: &Root, path: &str) -> Option<String> {
+    let table = root.read_text("/proc/self/mounts").ok()?;
+    let existing = root.at(path).ancestors().find_map(|above| above.canonicalize().ok())?;
+    let above = mount_points(&table)
+        .filter_map(Path::to_str)
+        .filter(|point| existing.starts_with(root.at(point)));
+    above.max_by_key(|point| point.len()).map(str::to_owned)
 }
 
 /// The mount points of a table in fstab(5) format.

@@ -6,6 +6,7 @@ use rustix::fs::StatVfsMountFlags;
 
 use crate::{
     disk_space::{free_bytes, nearest},
+    ensure::mount_point,
     files::flags::NOEXEC,
     files::root::Root,
     proto::SpaceFact,
@@ -17,6 +18,7 @@ pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {
     let existing = place.ancestors().find_map(|path| path.metadata().ok());
     SpaceFact {
         device: existing.map_or(0, |found| found.dev()),
+        mount_point: mount_point(root, path).unwrap_or_default(),
         path: path.to_owned(),
         free_bytes: free_bytes(&place),
         noexec: flags.contains(NOEXEC),

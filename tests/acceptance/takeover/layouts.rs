@@ -5,6 +5,7 @@ use std::error::Error;
 use tests::{
     Outcome,
     layouts::{Layout, Unmanaged},
+    page::code,
 };
 
 const ENABLE_AUTHENTICATION: [&str; 5] = [
@@ -141,6 +142,34 @@ mod soak {
         let plan = cluster.site.plan()?;
         assert!(plan.is_ok() && !plan.text.contains("lacks permission"), "{plan}");
         cluster.site.down()
+    }
+
+    #[test]
+    fn the_data_survives_a_purge_of_debians_package() -> Outcome {
+        const WARNING: &str = "a purge of the package etcd-server would delete its data";
+        for is_mount in [false, true] {
+            let cluster = Unmanaged::start(Layout::DEBIAN_TLS, 1)?;
+            cluster.etcdctl("put color green")?;
+            if is_mount {
+                cluster.run(1, "mount --bind /var/lib/etcd /var/lib/etcd")?;
+            }
+            let adopted = Adopted::new(cluster, &["by the Debian package"])?;
+            let cluster = &adopted.cluster;
+            assert_eq!(adopted.configuration.contains("/var/lib/etcd-members"), !is_mount);
+            adopted.add(CONVERGE)?;
+            apply(cluster)?;
+            assert_eq!(cluster.site.plan()?.text.contains(WARNING), is_mount);
+            if is_mount {
+                let guide = "docs/guides/take-over-an-existing-cluster.md";
+                cluster.run(1, &code(guide, "### Remove Debian's package", "shell")?.concat())?;
+                assert!(!cluster.site.plan()?.text.contains(WARNING));
+            }
+            cluster.run(1, "apt-get purge --yes etcd-server; systemctl restart etcd-etcd-1")?;
+            assert_eq!(cluster.etcdctl("get color --print-value-only")?.trim(), "green");
+            apply(cluster)?;
+            adopted.cluster.site.down()?;
+        }
+        Ok(())
     }
 
     #[test]

@@ -27,12 +27,18 @@ pub struct Layout {
     pub scheme: &'static str,
     /// Installs and starts one member. It can call the functions in `prelude.sh`.
     pub script: &'static str,
+    /// The Debian packages that its hosts have.
+    pub packages: &'static [&'static str],
 }
 
 impl Layout {
     pub const AUTOBASE: Self = Self::new("autobase", include_str!("autobase.sh"));
     pub const DEBIAN: Self =
         Self { scheme: "http", ..Self::new("debian", include_str!("debian.sh")) };
+    pub const DEBIAN_TLS: Self = Self {
+        packages: &["etcd-server"],
+        ..Self::new("debian-tls", include_str!("debian_tls.sh"))
+    };
     pub const ETCDADM: Self = Self::new("etcdadm", include_str!("etcdadm.sh"));
     pub const KUBEADM: Self = Self::new("kubeadm", include_str!("kubeadm.sh"));
     pub const KUBEASZ: Self =
@@ -43,7 +49,7 @@ impl Layout {
     pub const RPM: Self = Self::new("rpm", include_str!("rpm.sh"));
 
     const fn new(name: &'static str, script: &'static str) -> Self {
-        Self { name, version: "3.5.21", scheme: "https", script }
+        Self { name, version: "3.5.21", scheme: "https", script, packages: &[] }
     }
 }
 
@@ -67,7 +73,8 @@ impl Unmanaged {
     pub fn prepare(layout: Layout, members: usize) -> Result<Self, Box<dyn Error>> {
         static LABS: AtomicUsize = AtomicUsize::new(0);
         let name = format!("{}{}", layout.name, LABS.fetch_add(1, Ordering::Relaxed));
-        let site = Site::prepared(&name, vec![HostSpec::new(Release::Bookworm); members])?;
+        let host = HostSpec::new(Release::Bookworm).with_packages(layout.packages);
+        let site = Site::prepared(&name, vec![host; members])?;
         let mut programs = Program::named("etcd")?.into_iter();
         let program = programs.find(|program| program.version == layout.version);
         let binaries = program.ok_or("an etcd of that version")?.ensure(&Home::open()?)?;

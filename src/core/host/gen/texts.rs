@@ -211,6 +211,7 @@ impl Sent for proto::UserFact {
 impl Sent for proto::SpaceFact {
     fn make_printable(&mut self) {
         self.path.make_printable();
+        self.mount_point.make_printable();
     }
 }
 impl Sent for proto::OwnerFact {

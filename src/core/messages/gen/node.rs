@@ -1058,6 +1058,9 @@ pub struct SpaceFact {
     /// The device number of the file system; 0 if unknown.
     #[prost(uint64, tag = "5")]
     pub device: u64,
+    /// Where it is mounted; empty if unknown. A bind mount has the device number of its source.
+    #[prost(string, tag = "6")]
+    pub mount_point: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

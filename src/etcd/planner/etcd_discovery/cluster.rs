@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use super::member::UnmanagedMember;
+use super::{member::UnmanagedMember, tool::Tool};
 use crate::{
     config::{address, common::Common, node::NodeConfig},
     etcd_cluster::{Config, other_route},
+    host::debian_package,
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
     options::found::configured,
@@ -138,9 +139,20 @@ impl UnmanagedCluster<'_> {
             metrics_port: metrics.first().map(|(_, port)| *port).into(),
             metrics_address: is_public.then_some("node").into(),
             options: configured(first.options.clone(), &version),
+            data_dir: self.data_dir().into(),
             take_over: true.into(),
             ..Config::default()
         })
+    }
+
+    /// `None` for the default, which only Debian's package makes unsafe.
+    fn data_dir(&self) -> Option<String> {
+        let members = || self.members.iter().map(|(_, member, _)| member);
+        members()
+            .find(|member| member.tool == Tool::Debian || debian_package::is_on(&member.host))?;
+        let safe = members()
+            .map(|member| debian_package::safe_data_dir(&member.host, member.data_directory()?));
+        safe.reduce(|one, other| one.filter(|one| Some(one) == other.as_ref()))?
     }
 
     /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the

@@ -6,7 +6,7 @@ use super::tool::Tool;
 use crate::{
     config::shell,
     etcd_cluster::{Credentials, access_refusal, other_route, read_options},
-    observation::facts::{EtcdFact, Process},
+    observation::facts::{EtcdFact, HostFacts, Process},
 };
 
 /// An etcd member that this provider does not manage.
@@ -32,6 +32,8 @@ pub struct UnmanagedMember {
     pub status: Option<EtcdFact>,
     /// What its peer URL reported, if its client URL could not be queried.
     pub peer_status: Option<EtcdFact>,
+    /// The file system of its data and the presence of Debian's package, if they were observed.
+    pub host: HostFacts,
 }
 
 impl UnmanagedMember {
@@ -59,8 +61,15 @@ impl UnmanagedMember {
             is_stopped: false,
             status: None,
             peer_status: None,
+            host: HostFacts::default(),
             options,
         }
+    }
+
+    /// Its data directory, if that is an absolute path.
+    pub fn data_directory(&self) -> Option<&str> {
+        let path = self.options.get("data-dir")?.trim_end_matches('/');
+        path.starts_with('/').then_some(path)
     }
 
     /// The URL to query, if the member is a candidate for a takeover in place.

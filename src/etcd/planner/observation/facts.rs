@@ -205,6 +205,16 @@ pub struct SpaceFact {
     pub read_only: bool,
     /// Its device number; 0 if unknown.
     pub device: u64,
+    /// Empty if unknown.
+    pub mount_point: String,
+}
+
+impl SpaceFact {
+    /// Whether a directory can be renamed from here to `other`, if that is known.
+    pub(crate) fn is_same_mount(&self, other: &Self) -> Option<bool> {
+        (self.device != 0 && other.device != 0)
+            .then(|| self.device == other.device && self.mount_point == other.mount_point)
+    }
 }
 
 /// A file, directory or link that exists.

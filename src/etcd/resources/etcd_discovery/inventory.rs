@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use host::{
     SshTarget,
-    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
+    proto::{EtcdQuery, FileQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
     config::node::NodeConfig,
     etcd_cluster::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
     etcd_status::Symptom,
-    observation::facts::EtcdFact,
+    host::debian_package::{PURGE_SCRIPT, SAFE_DATA_DIR},
+    observation::facts::{EtcdFact, HostFacts},
 };
 
 use super::{authorities::Authorities, configuration, takeover};
@@ -153,6 +154,7 @@ impl Inventory {
                     if member.status.as_ref().is_some_and(|status| !status.reachable) {
                         member.peer_status = query_peer_url(access, target, &member).await;
                     }
+                    member.host = observe_disks(access, target, &member).await.unwrap_or_default();
                     (host.clone(), member)
                 });
             }
@@ -192,6 +194,21 @@ async fn query(
     let observe = |request| access.observe(target, request);
     let answer = credentials::query(observe, endpoint, member.credentials()).await;
     Some(answer.ok()?.1)
+}
+
+/// Observes what the `data_dir` of a takeover depends on.
+async fn observe_disks(
+    access: &HostAccess,
+    target: &SshTarget,
+    member: &UnmanagedMember,
+) -> Option<HostFacts> {
+    let data = member.data_directory().filter(|_| member.status.is_some())?;
+    let request = ObserveRequest {
+        files: vec![FileQuery { path: PURGE_SCRIPT.to_owned(), content: false }],
+        space: [data, SAFE_DATA_DIR].map(str::to_owned).into(),
+        ..ObserveRequest::default()
+    };
+    Some(facts::from_response(access.observe(target, request).await.ok()?, ""))
 }
 
 async fn query_peer_url(

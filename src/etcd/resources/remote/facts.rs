@@ -96,6 +96,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
                     noexec: fact.noexec,
                     read_only: fact.read_only,
                     device: fact.device,
+                    mount_point: fact.mount_point,
                 };
                 (fact.path, space)
             })

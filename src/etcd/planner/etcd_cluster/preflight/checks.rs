@@ -274,6 +274,10 @@ pub(super) fn directories(_: &View, state: &ClusterState<'_>, problems: &mut Pro
     data_directories::check_ancestors(state, problems);
 }
 
+pub(super) fn debian_package(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    data_directories::warn_of_package(state, problems);
+}
+
 pub(super) fn disks(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
     data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), problems);
 }

@@ -95,6 +95,7 @@ const CHECKS: &[Row<Find>] = &[
     row(&[Stage::Change], checks::unfinished_rotation),
     row(WRITES, checks::disks),
     row(WRITES, checks::directories),
+    row(PLANS, checks::debian_package),
     row(&[Stage::PlanCreation, Stage::PlanChange, Stage::Change], ca_rotation::check_roots),
     // Authentication may have been disabled since the plan.
     row(WRITES, password_only::check),

@@ -197,8 +197,7 @@ fn other_file_system(
     origin: &Origin,
 ) -> Option<(String, String)> {
     let (from, to) = (&origin.data, desired.paths(key).data);
-    let device = |path: &str| Some(host.space.get(path)?.device).filter(|device| *device != 0);
-    (device(from)? != device(&to)?).then(|| {
+    (!host.space.get(from)?.is_same_mount(host.space.get(&to)?)?).then(|| {
         (
             format!(
                 "{from} and {to} are on different file systems, and the data is moved rather than \

@@ -13,7 +13,7 @@ use planner::{
         added, admitted, defragmentation_units, election_wait, files, kept_stem, names,
         old_data_paths, other_trusted_roots, peer_ports, revocation_timer, without_data,
     },
-    host::disk_space,
+    host::{debian_package, disk_space},
     name::NodeKey,
     observation::facts::Fact,
     release::version,
@@ -456,6 +456,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
         plain(names::kept(&desired.name, &desired.version)),
         plain(names::tmpfiles_rule(&desired.name)),
         plain(names::VENDOR_TMPFILES.to_owned()),
+        plain(debian_package::PURGE_SCRIPT.to_owned()),
     ];
     queries.extend(data(desired, key));
     let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());

@@ -5,10 +5,16 @@ use model::{Problems, Severity};
 use crate::{
     config::node::NODES,
     etcd_cluster::{
-        change::Desired, phases::members::move_data::MIN_MEMBERS_TO_MOVE, spec::config::Config,
-        state::cluster::ClusterState,
+        change::Desired,
+        names::HOME,
+        phases::members::move_data::MIN_MEMBERS_TO_MOVE,
+        spec::config::Config,
+        state::{cluster::ClusterState, old_cluster::attribute_in_home},
     },
-    host::disk_space,
+    host::{
+        debian_package::{self, SAFE_DATA_DIR},
+        disk_space,
+    },
     observation::facts::{FileFact, FileKind},
 };
 
@@ -92,6 +98,33 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
             }
         }
     }
+}
+
+/// Warns about data in the directory of Debian's package. Only the user can move it.
+pub(crate) fn warn_of_package(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    let nodes =
+        desired.nodes.iter().filter(|(key, _)| state.host(key).is_some_and(debian_package::is_on));
+    let hosts: Vec<&str> = nodes.map(|(_, node)| node.host.as_str()).collect();
+    let Some(attribute) = attribute_in_home(desired).filter(|_| !hosts.is_empty()) else { return };
+    problems
+        .warning(
+            attribute,
+            format!(
+                "Cluster {}: a purge of the package etcd-server would delete its data",
+                desired.name
+            ),
+            format!(
+                "That package owns {HOME} on {}. `apt purge etcd-server` deletes everything in it, \
+                 and an upgrade of the package stops the members until the next apply.",
+                hosts.join(", ")
+            ),
+        )
+        .hint(format!(
+            "Set {attribute} to a directory outside it, such as \"{SAFE_DATA_DIR}\". If {HOME} is \
+             a mount, or an existing cluster has fewer than {MIN_MEMBERS_TO_MOVE} members, follow \
+             \"Remove Debian's package\" in the guide \"Take over an existing cluster\" instead."
+        ));
 }
 
 /// Whether only root can write to a directory, and all users can traverse it.
