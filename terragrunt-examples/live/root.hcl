@@ -16,7 +16,7 @@ locals {
   is_remote       = local.state_bucket != ""
 
   # Whether to request server-side encryption. MinIO and Ceph refuse such a write unless they have a KMS.
-  state_encrypt = tobool(get_env("TG_STATE_ENCRYPT", local.state_endpoint == "" ? "true" : "false"))
+  state_encrypt = read_terragrunt_config("${local.live}/common/switches.hcl").locals.is_on.TG_STATE_ENCRYPT
 }
 
 remote_state {

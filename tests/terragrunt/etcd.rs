@@ -106,6 +106,27 @@ fn the_restore_of_lost_clusters_changes_with_the_hosts_and_has_no_trigger() -> O
     expect(&tree, &["a", "replaced by 127.0.0.2 (vm-7)"])
 }
 
+#[test]
+fn an_unclear_switch_keeps_a_protection_and_enables_nothing() -> Outcome {
+    let mut tree = with_shared_keys()?;
+    for (value, is_protected) in [("1", true), ("True", true), ("", true), ("OFF", false)] {
+        tree.set("ETCD_PROTECTED", value);
+        assert_eq!(inputs(&tree, "etcd/k8s")?["deletion_protection"], is_protected, "{value}");
+    }
+    for (value, deletes) in [("true", true), ("", false), ("No", false)] {
+        tree.set("ETCD_DELETE_DATA", value);
+        assert_eq!(inputs(&tree, "etcd/k8s")?["delete_data"], deletes, "{value}");
+    }
+    for name in ["ETCD_DELETE_DATA", "ETCD_RESTORE_LOST"] {
+        tree.set(name, "1");
+        let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
+        assert_ne!(plan.code, 0, "{plan}");
+        plan.expect_output(&format!("{name} is invalid"));
+        tree.set(name, "0");
+    }
+    Ok(())
+}
+
 /// Three hosts, and a tree that works on them.
 fn prepared(name: &str) -> Result<(Site, Tree), Box<dyn Error>> {
     let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;

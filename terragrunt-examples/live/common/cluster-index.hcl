@@ -32,7 +32,7 @@ locals {
 
   # Every unit of a cluster refuses a destroy, because `run --all` destroys the secrets before it reaches the VMs. A saved
   # plan is refused when it is created.
-  is_protected    = !contains(["false", "0", "no", "off"], lower(get_env("TALOS_PROTECTED", "true")))
+  is_protected    = read_terragrunt_config("${get_terragrunt_dir()}/switches.hcl").locals.is_on.TALOS_PROTECTED
   arguments       = concat(get_terraform_cli_args(), [for end in ["", "_${get_terraform_command()}"] : get_env("TF_CLI_ARGS${end}", "")])
   destroys        = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
   refuses_destroy = local.is_protected && local.destroys

@@ -15,11 +15,13 @@ locals {
   # Directory or URL of the release archives. If empty, they are downloaded from upstream.
   download_mirror = get_env("ETCD_DOWNLOAD_MIRROR", "")
 
+  is_on = read_terragrunt_config("${get_terragrunt_dir()}/switches.hcl").locals.is_on
+
   # These settings control a destroy, and must be applied before it. See etcd/README.md.
   deletion = {
-    deletion_protection = get_env("ETCD_PROTECTED", "true") == "true"
-    forget_unreachable  = get_env("ETCD_FORGET_UNREACHABLE", "false") == "true"
-    delete_data         = get_env("ETCD_DELETE_DATA", "false") == "true"
+    deletion_protection = local.is_on.ETCD_PROTECTED
+    forget_unreachable  = local.is_on.ETCD_FORGET_UNREACHABLE
+    delete_data         = local.is_on.ETCD_DELETE_DATA
   }
 
   # Backups require age recipients or a KMS key. Without a bucket, each host stores its backups locally, and they are lost with the host.
@@ -79,7 +81,7 @@ locals {
       monthly       = 12
     }
     point_in_time_recovery = local.has_bucket ? { interval = "1m" } : null
-    rehearsal = get_env("ETCD_RESTORE_TEST", "false") != "true" ? null : merge(local.kms_credentials.rehearsal_kms, {
+    rehearsal = !local.is_on.ETCD_RESTORE_TEST ? null : merge(local.kms_credentials.rehearsal_kms, {
       node          = reverse(keys(local.nodes))[0]
       schedule      = "Sun 04:00"
       access_key_id = local.key_ids.rehearsal

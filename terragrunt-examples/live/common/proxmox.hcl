@@ -11,7 +11,7 @@ locals {
   # which manages the VMs, can only use the system's root certificates or skip verification.
   ca_file     = get_env("PROXMOX_VE_CA_FILE", "")
   fingerprint = get_env("PROXMOX_VE_FINGERPRINT", "")
-  insecure    = get_env("PROXMOX_VE_INSECURE", "false") == "true"
+  insecure    = read_terragrunt_config("${get_terragrunt_dir()}/switches.hcl").locals.is_on.PROXMOX_VE_INSECURE
 
   # The configuration of the Proxmox provider in every unit that uses it.
   provider = <<-EOF

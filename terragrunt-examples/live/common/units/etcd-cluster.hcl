@@ -47,7 +47,7 @@ locals {
   # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
   # are not in the state or have only new hosts, because that restore has no trigger.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
-  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = concat(keys(local.settings.nodes), [local.new_hosts]) } : null
+  lost       = read_terragrunt_config("${local.live}/common/switches.hcl").locals.is_on.ETCD_RESTORE_LOST ? { from = "latest", gone_nodes = concat(keys(local.settings.nodes), [local.new_hosts]) } : null
   requested  = lookup(local.settings, "restore", local.lost)
 
   # The provider does not accept a restore block that is already in the state as consent to another recovery, so the block must

@@ -34,7 +34,7 @@ locals {
 
   # The backup is read with the controller's AWS credentials, and only if no node has the keys.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
-  is_lost    = get_env("ETCD_RESTORE_LOST", "false") == "true" && local.restore_s3 != null
+  is_lost    = read_terragrunt_config("${local.live}/common/switches.hcl").locals.is_on.ETCD_RESTORE_LOST && local.restore_s3 != null
 
   kms_errors = local.etcd.ca_kms_key == "" ? [] : [
     length(local.etcd.ca_recipients) > 0 ? "Backups have one kind of encryption. Unset ETCD_CA_BACKUP_RECIPIENTS or ETCD_CA_BACKUP_KMS_KEY_ID." : "",
