@@ -21,6 +21,11 @@ use crate::{
     restore::{self, Backup, Subject, point_in_time::is_moving},
 };
 
+const LOCKS: &str = "Locks and leader keys return to their former holders. Before the apply, stop \
+                     the clients that elect a leader in etcd. For Patroni, follow \"Restore the \
+                     cluster\" in the guide \"Connect clients\", or it may promote a lagging \
+                     replica.";
+
 pub(super) async fn query(
     hosts: &Hosts,
     stage: Stage,
@@ -92,6 +97,7 @@ pub(super) async fn query(
         describe_loss(view, &found, is_new),
         describe(view, &found, is_new),
         describe_access(view, &found, access),
+        LOCKS.to_owned(),
     ];
     diagnostics.push(
         Problem::warning(
