@@ -199,3 +199,70 @@ fn a_recovery_supersedes_the_lost_cluster_and_a_drill_does_not() -> Outcome {
     site.expect_no_change()?;
     scene.site.down()
 }
+
+mod soak {
+    use super::*;
+    use crate::operations::maintenance::HELPER;
+
+    #[test]
+    fn a_recovery_is_abandoned_by_the_guide_and_the_next_one_moves_back() -> Outcome {
+        let scene = Scene::new("way-back", 3, "")?;
+        let (site, hosts) = (&scene.site, scene.site.hosts());
+        let member = |index: usize| Member { host: &hosts[index], ..site.member(1) };
+        let color = |index| member(index).etcdctl(&["get", "color", "--print-value-only"]);
+        let leave = |index: usize| -> Outcome {
+            for kind in ["etcd_backup_schedule", "etcd_cluster"] {
+                let id = site.state(&format!("{kind}.demo"))?["id"].to_string();
+                shell(&hosts[index], &format!("{HELPER} leave {kind}/demo {id}"))?;
+            }
+            Ok(())
+        };
+        let restore = &code(GUIDE, "## All hosts are lost", "terraform")?[0];
+        let recover = |expected: &str| -> Outcome {
+            member(1).etcdctl(&["put", "color", expected])?;
+            hosts[1].root_text(&TAKE)?;
+            hosts[1].kill()?;
+            place(&scene, 2, &filled(restore, &scene.bucket, &scene.age))?;
+            site.apply()?.expect_ok();
+            assert_eq!(color(2)?, expected);
+            hosts[1].boot()?;
+            until("the lost member serves", || color(1).is_ok())
+        };
+        site.write("dependents.tf", &(schedule(&scene)? + CLIENT))?;
+        place(&scene, 1, "")?;
+        site.apply()?.expect_ok();
+        recover("green")?;
+
+        assert!(shell(&hosts[1], ELAPSE).is_err());
+        leave(2)?;
+        let history =
+            format!("{}r2", site.state("etcd_cluster.demo")?["id"].as_str().ok_or("an ID")?);
+        let mut objects = found(&scene.bucket.path("etcd"), "");
+        objects.retain(|path| path.to_string_lossy().contains(&history));
+        objects.iter().try_for_each(fs::remove_file)?;
+        place(&scene, 1, "renew_trigger = \"abandoned\"")?;
+        let commands =
+            code(GUIDE, "## Abandon a recovery", "shell")?.concat().replace("k8s", "demo");
+        let commands =
+            commands.replace("10.0.1.10,10.0.1.11,10.0.1.12", &hosts[1].address().to_string());
+        for command in commands.lines() {
+            site.run(&command.split(' ').skip(1).collect::<Vec<_>>())?.expect_ok();
+        }
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        assert_eq!(registered_hosts(site)?, [2]);
+        recover("blue")?;
+
+        member(2).etcdctl(&["put", "color", "red"])?;
+        place(&scene, 2, "")?;
+        let main = fs::read_to_string(site.directory().join("main.tf"))?;
+        let both = "var.hosts[2] }, \"2\" = { host = var.hosts[1] }";
+        site.write("main.tf", &main.replace("var.hosts[2] }", both))?;
+        site.plan()?.expect_output("A superseded cluster demo is on");
+        leave(1)?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.member(2).etcdctl(&["get", "color", "--print-value-only"])?, "red");
+        hosts[1].root_text(&TAKE)?;
+        scene.site.down()
+    }
+}

@@ -3,6 +3,7 @@
 //! build.
 
 mod options;
+mod recoveries;
 
 use std::{error::Error, fs, path::Path, process::Command};
 
@@ -118,6 +119,11 @@ fn upgrades_from_0_4_0() -> Outcome {
     check_upgrade(&with_backups("0.4.0", &[]))
 }
 
+#[test]
+fn upgrades_from_0_5_0() -> Outcome {
+    check_upgrade(&with_backups("0.5.0", &[]))
+}
+
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
     Case { name, hosts: NODES, has_backups: true, repairs }
 }
@@ -221,8 +227,8 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Applies the release's quickstart, and calls of its modules, with its provider.
-    fn create(&self, case: &Case, earlier: &Earlier) -> Outcome {
+    /// Installs the release's provider, and copies its quickstart.
+    fn install(&self, earlier: &Earlier) -> Outcome {
         // The CLI takes the version from this path. It must be lower than that of this build, even
         // while `Cargo.toml` still has the number of the last release: `init -upgrade` rejects
         // another binary under a locked version.
@@ -237,11 +243,17 @@ impl<'a> Scene<'a> {
         fs::copy(quickstart, self.user.home().join("main.tf"))?;
         let hosts = r#"hosts = ["10.0.1.10", "10.0.1.11", "10.0.1.12"]"#;
         self.write("terraform.tfvars", hosts)?;
+        self.follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 10.0.1.21 > .ssh/known_hosts")
+            .map(drop)
+    }
+
+    /// Applies the release's quickstart, and calls of its modules, with its provider.
+    fn create(&self, case: &Case, earlier: &Earlier) -> Outcome {
+        self.install(earlier)?;
         self.copy_modules(&earlier.sources)?;
         let more = if case.has_backups { BACKUP_AND_CLIENT } else { "" };
         let calls = MODULE_CALLS.replace("HOSTS", case.hosts);
         self.write("modules.tf", &calls.replace("MORE", more))?;
-        self.follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 10.0.1.21 > .ssh/known_hosts")?;
         self.follow("tofu init")?;
         self.apply()
     }
