@@ -2,7 +2,7 @@
 
 use cloud::Cloud;
 use lab::Home;
-use tests::{Outcome, Workdir, frozen};
+use tests::{Outcome, Workdir, defaults, frozen};
 
 #[test]
 fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
@@ -27,6 +27,7 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     site.expect_no_change()?;
     assert_eq!(site.state("etcd_backup_key.main")?["arn"], cloud::KEY);
     frozen::keep_resource(site.directory(), "etcd_backup_key")?;
+    defaults::expect_same_when_written(&site, &provider::EtcdProvider::new(), "etcd_backup_key")?;
 
     for tags in ["{ team = \"a\", cost = \"1\" }", "{ team = \"b\" }"] {
         site.write("main.tf", &key(&format!("tags = {tags}")))?;

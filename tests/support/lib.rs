@@ -5,6 +5,7 @@
 
 pub mod client;
 pub mod cluster;
+pub mod defaults;
 pub mod footprint;
 pub mod frozen;
 pub mod layouts;

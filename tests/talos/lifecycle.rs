@@ -1,6 +1,6 @@
 //! Creating, updating and destroying artifacts.
 
-use tests::{Outcome, frozen};
+use tests::{Outcome, defaults, frozen};
 
 use crate::scene::{SHARED, Scene, on_local, on_shared};
 
@@ -93,6 +93,9 @@ fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
     let ids = state["talos_image_file_ids"].as_object().map(serde_json::Map::len);
     assert_eq!(ids, Some(3));
     frozen::keep(scene.workdir.directory(), &[])?;
+    for kind in ["talos_artifact", "talos_artifact_copy"] {
+        defaults::expect_same_when_written(&scene.workdir, &provider::EtcdProvider::new(), kind)?;
+    }
     scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())

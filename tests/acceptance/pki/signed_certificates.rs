@@ -40,6 +40,8 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     frozen::keep_resource(site.directory(), "etcd_signed_certificate")?;
+    let provider = provider::EtcdProvider::new();
+    tests::defaults::expect_same_when_written(&site, &provider, "etcd_signed_certificate")?;
 
     let first = deliver(&site, host)?;
     let shown = shell(host, "openssl x509 -in app.crt -noout -text")?;

@@ -19,7 +19,7 @@ pub(crate) fn kind(address: &str) -> &str {
     address.split_once('.').expect("a type and a name").0
 }
 
-pub(super) fn schema(address: &str) -> &'static Block {
+pub(crate) fn schema(address: &str) -> &'static Block {
     static SCHEMAS: LazyLock<BTreeMap<&str, Block>> = LazyLock::new(|| {
         let resources = EtcdProvider::new().resources().into_iter();
         resources.map(|resource| (resource.type_name(), resource.schema().block)).collect()

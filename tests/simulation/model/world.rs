@@ -184,6 +184,8 @@ pub(crate) struct Host {
     /// The owners of each path.
     pub(crate) claims: BTreeMap<String, BTreeSet<String>>,
     pub(crate) has_timer_helper: bool,
+    /// The owners that were removed with `delete_data`.
+    pub(crate) deleted_data: BTreeSet<String>,
     pub(crate) journal: BTreeMap<String, JournalEntry>,
     pub(crate) locks: BTreeMap<String, Lock>,
     pub(crate) ca: Option<CaCopy>,
@@ -222,6 +224,7 @@ impl Host {
             ledger: BTreeMap::new(),
             claims: BTreeMap::new(),
             has_timer_helper: false,
+            deleted_data: BTreeSet::new(),
             journal: BTreeMap::new(),
             locks: BTreeMap::new(),
             ca: None,

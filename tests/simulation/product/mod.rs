@@ -4,6 +4,7 @@ pub(crate) mod blueprint;
 mod checks;
 mod converge;
 mod core;
+mod defaults;
 mod events;
 mod recoveries;
 mod run;

@@ -212,6 +212,7 @@ pub(super) async fn remove(
     let id = request.id;
     helper
         .on_host(move |world, key| {
+            world.host(key).deleted_data.extend(request.delete_data.then(|| request.owner.clone()));
             Ok(wire::RemoveResponse {
                 outcome: outcome(world.remove(key, &request.owner, &id)?),
                 ..wire::RemoveResponse::default()
