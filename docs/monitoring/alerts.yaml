@@ -88,7 +88,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because a recovered cluster supersedes it'
+          summary: '{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because other hosts have superseded it'
           description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdBackupIsNotRehearsed
         expr: 'time() - max by (cluster, schedule) (etcd_backup_rehearsal_timestamp_seconds) > 2 * max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds) unless on (cluster, schedule) etcd_backup_timer_enabled{timer="rehearsal"} == 0'

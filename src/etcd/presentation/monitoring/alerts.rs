@@ -140,8 +140,8 @@ fn backup_rules() -> Vec<Alert> {
             "etcd_backup_superseded == 1",
             "1m",
             "warning",
-            "{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because a \
-             recovered cluster supersedes it",
+            "{{ $labels.instance }} has stopped its backups of {{ $labels.cluster }}, because \
+             other hosts have superseded it",
         ),
         rule(
             "EtcdBackupIsNotRehearsed",
