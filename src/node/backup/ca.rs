@@ -123,11 +123,16 @@ async fn is_backed_up(
     let Some(position) = stored.iter().position(|(name, _)| places.path(name) == object) else {
         return Ok(false);
     };
-    // No upload could displace a backup that is dated in the future.
+    if !is_active || position == 0 {
+        return Ok(true);
+    }
+    // A backup from before the boot may be that of a node which took over while this one was down.
+    // No upload could displace one that is dated in the future.
+    let Some(booted_ms) = clock::booted_ms() else { return Ok(true) };
     let is_displaced = stored[..position].iter().any(|(name, _)| {
         name.cluster_id == job.cluster_id
             && name.schedule == job.name.as_str()
-            && name.taken_s * 1000 <= clock::now_ms()
+            && (booted_ms..=clock::now_ms()).contains(&(name.taken_s * 1000))
     });
-    Ok(!(is_active && is_displaced))
+    Ok(!is_displaced)
 }

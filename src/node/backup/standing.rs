@@ -125,8 +125,8 @@ pub(super) fn superseded(job: &Job, marker: &str) -> Failed {
         );
         return Failed::new(Kind::Conflict, job.cluster.as_str(), message).hint(
             "If this host was replaced, erase its disk, which has the CA's keys. Otherwise apply. \
-             If that fails too, another state backs up this CA under the same name: destroy its \
-             schedule, and delete the objects in that folder.",
+             If this persists, the marker is from another or a newer state: stop the hosts of that \
+             state, and delete the objects in the marker's folder.",
         );
     }
     let message = format!(

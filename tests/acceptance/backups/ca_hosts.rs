@@ -31,6 +31,7 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
     apply_with_standby(2)?;
     hosts[1].kill()?;
     apply_with_standby(3)?;
+    force(0)?;
 
     let before = backups();
     hosts[1].boot()?;
@@ -45,6 +46,15 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
         elapse(index)?;
         assert_eq!(backups().len(), before.len() + 2);
     }
+
+    // It cannot know whether another node took over while it was down.
+    hosts[0].kill()?;
+    force(2)?;
+    std::thread::sleep(std::time::Duration::from_secs(1)); // Names have whole seconds.
+    hosts[0].boot()?;
+    let before = backups();
+    elapse(0)?;
+    assert_eq!(backups(), before);
 
     fs::remove_dir_all(&folder)?;
     elapse(2)?;
