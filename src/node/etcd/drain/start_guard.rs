@@ -1,8 +1,9 @@
 //! Keeps drained members stopped.
 //!
-//! A package upgrade restarts a client whose unit has `Wants=` on the local member. That would start
-//! the member, and let a second host drain before this one has rebooted. A drop-in with a condition
-//! that fails makes systemd skip the start without failing the client. A boot empties `/run`.
+//! A package upgrade restarts a client whose unit has `Wants=` on the local member. That would
+//! start the member, and let a second host drain before this one has rebooted. A drop-in with a
+//! condition that fails makes systemd skip the start without failing the client. A boot empties
+//! `/run`.
 
 use std::fs;
 
@@ -22,7 +23,8 @@ pub(super) fn install(root: &Root, units: &[String]) -> Result<(), Failed> {
         let (path, place) = (format!("{directory}/{DRAIN_DROP_IN}"), root.at(&directory));
         atomic::create_directories(&place)
             .map_err(|error| Failed::io("creating", &place, &error))?;
-        // The condition names its own file, so it passes once that is deleted, even before a reload.
+        // The condition names its own file, so it passes once that is deleted, even before a
+        // reload.
         let text = format!("# Written by etcd-node drain.\n[Unit]\nConditionPathExists=!{path}\n");
         atomic::write(&root.at(&path), text.as_bytes(), root_ids(), 0o644)?;
     }

@@ -2,7 +2,10 @@
 
 use model::{Path, Problems};
 
-use crate::etcd_cluster::{names, preflight::View, state::cluster::ClusterState};
+use crate::{
+    etcd_cluster::{names, preflight::View, state::cluster::ClusterState},
+    lifecycle::timer_helper::is_only_step,
+};
 
 /// One error for each drained host. A refresh reports them as warnings, because the drain may end
 /// before the apply.
@@ -21,6 +24,9 @@ pub(crate) fn errors(state: &ClusterState<'_>) -> Problems {
     problems
 }
 
-pub(crate) fn refuse(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    problems.extend(errors(state));
+/// An update of the timers' helper takes no lock and restarts nothing, so it may proceed.
+pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    if !is_only_step(view) {
+        problems.extend(errors(state));
+    }
 }
