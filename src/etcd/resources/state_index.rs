@@ -27,6 +27,8 @@ pub(crate) struct InState {
     objects: Mutex<BTreeMap<String, (String, Common)>>,
     /// The IDs of the objects whose removal is planned.
     leaving: watch::Sender<BTreeSet<String>>,
+    /// The IDs of the clusters that may run on other hosts than the state lists.
+    moved: Mutex<BTreeSet<String>>,
 }
 
 impl InState {
@@ -35,6 +37,20 @@ impl InState {
         if let Some(id) = state.id.cloned() {
             held(&self.objects).insert(id, (owner, state.clone()));
         }
+    }
+
+    /// Records that a refresh has removed an object from the state, so no creation replaces it.
+    pub(crate) fn release_name(&self, id: &str) {
+        held(&self.objects).entry(id.to_owned()).and_modify(|(owner, _)| owner.clear());
+    }
+
+    pub(crate) fn note_move(&self, cluster_id: &str) {
+        held(&self.moved).insert(cluster_id.to_owned());
+    }
+
+    /// Core refreshes a cluster before the resources that refer to it.
+    pub(crate) fn has_moved(&self, cluster_id: &str) -> bool {
+        held(&self.moved).contains(cluster_id)
     }
 
     /// Whether Core has shown no object so far.

@@ -6,7 +6,7 @@ use crate::{
     backup,
     etcd_cluster::{
         change::Desired,
-        preflight::{View, new_cluster::admission::Registered},
+        preflight::{View, hosts::registration::Registered},
     },
     lifecycle::check::Stage,
     name::NodeKey,
@@ -57,8 +57,17 @@ pub struct Answers {
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// That backup is only the latest one so far, and the apply chooses again.
     pub is_backup_moving: bool,
+    /// The backup that the `restore` block selects now, if an unfinished recovery has used one.
+    pub configured_backup: Option<String>,
     /// The hosts of members that an unfinished creation left behind.
     pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
+}
+
+impl Answers {
+    /// Whether the cluster may run on hosts that its state does not list.
+    pub fn show_move(&self, desired: &Desired) -> bool {
+        self.registered.as_ref().is_some_and(|registered| registered.has_other_hosts(desired))
+    }
 }
 
 /// The questions of a stage, once the hosts that join have been observed.

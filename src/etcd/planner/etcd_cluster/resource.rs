@@ -83,10 +83,6 @@ impl OnHosts for Desired {
         host.owner.is_some() && !has_unfinished_recovery(host, self.identity())
     }
 
-    fn may_have_moved(&self, answers: &Answers) -> bool {
-        answers.registered.as_ref().is_some_and(|registered| registered.has_other_hosts(self))
-    }
-
     fn is_split(&self, desired: &Self) -> bool {
         move_nodes::applies(self, desired)
     }

@@ -87,12 +87,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         host.owner.is_some()
     }
 
-    /// Whether a resource that is on none of its hosts may run on others, as after a move whose
-    /// state was not saved. It then stays in the state.
-    fn may_have_moved(&self, _answers: &Self::Answers) -> bool {
-        false
-    }
-
     /// Whether the change to `desired` takes several updates, whose order depends on what the hosts
     /// report.
     fn is_split(&self, _desired: &Self) -> bool {

@@ -118,6 +118,10 @@ impl Kind for EtcdBackupSchedule {
         run_steps::<Self>(job, limits).await
     }
 
+    async fn may_have_moved(target: &Target<Desired>) -> bool {
+        target.hosts.context().in_state.has_moved(&target.desired.cluster.id)
+    }
+
     /// Writes the marker that stops a CA's former hosts. After a failure, the next timer does.
     async fn after_generation(hosts: &Hosts, desired: &Desired) {
         let subject = &desired.cluster;

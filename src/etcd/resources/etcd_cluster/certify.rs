@@ -20,20 +20,20 @@ use crate::{
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The consumer that holds the cluster's name in its CA's register, and the host that has
-/// reported it.
+/// reported it. If it is this cluster, each node reports it, because one may have missed a move.
 ///
 /// # Errors
 /// No host of the CA could answer.
 pub(super) async fn registered(
     ca: &Hosts,
     desired: &Desired,
-) -> Result<Option<(Consumer, String)>, String> {
+) -> Result<Vec<(Consumer, String)>, String> {
     // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same
     // name.
     if desired.issuer.is_external() && !desired.issuer.urls.is_empty() {
-        return Ok(None);
+        return Ok(Vec::new());
     }
-    let name = &desired.issuer.name;
+    let (name, mut entries) = (&desired.issuer.name, Vec::new());
     let mut why = "the issuer has no hosts".to_owned();
     for key in ca.keys() {
         let host = &ca.target(key).host;
@@ -57,11 +57,15 @@ pub(super) async fn registered(
         if fact.present {
             let mut consumers = fact.consumers.into_iter();
             let known = consumers.find(|known| known.name == desired.name.as_str());
-            return Ok(known.map(|known| (known, host.clone())));
+            let is_own = known.as_ref().is_some_and(|known| known.id == desired.id);
+            entries.extend(known.map(|known| (known, host.clone())));
+            if !is_own {
+                return Ok(entries);
+            }
         }
         why = format!("there is no CA in {} on {host}", desired.issuer.directory);
     }
-    Err(why)
+    if entries.is_empty() { Err(why) } else { Ok(entries) }
 }
 
 /// The certificate request of a member for `role`. `sources` are the source addresses of its

@@ -178,6 +178,15 @@ impl Kind for EtcdCluster {
         (facts, failures)
     }
 
+    async fn may_have_moved(target: &Target<Desired>) -> bool {
+        let (answers, _) = Self::query_early(target, Stage::Read).await;
+        let has_moved = answers.show_move(&target.desired);
+        if has_moved {
+            target.hosts.context().in_state.note_move(&target.desired.id);
+        }
+        has_moved
+    }
+
     async fn query_early(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
         questions::query_ca(target, stage).await
     }

@@ -96,7 +96,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 /// unreachable, because the issuer may be a placeholder.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
     let desired = &target.desired;
-    let (known, host) = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
+    let mut entries = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
         let warning = Problem::warning(
             format!("The CA {} is unreachable", desired.issuer.name),
             format!(
@@ -109,16 +109,21 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Opt
              such as mock_outputs.",
         );
         diagnostics.push(warning.at(Config::ISSUER));
-        None
-    })?;
+        Vec::new()
+    });
+    entries.dedup_by(|(one, _), (other, _)| one.record == other.record);
+    let mut found = Vec::new();
     let declares_loss = desired.restore.iter().any(|restore| !restore.lost_nodes.is_empty());
-    let (survivors, unreachable) = if declares_loss || known.id == desired.id {
-        Box::pin(abandoned::probe_hosts(target.ca.context(), &known, desired)).await
-    } else {
-        (Vec::new(), Vec::new())
-    };
-    let nodes = certify::node_keys(&known.record);
-    Some(Registered { id: known.id, host, nodes, survivors, unreachable })
+    for (known, host) in entries {
+        let (survivors, unreachable) = if declares_loss || known.id == desired.id {
+            Box::pin(abandoned::probe_hosts(target.ca.context(), &known, desired)).await
+        } else {
+            (Vec::new(), Vec::new())
+        };
+        let nodes = certify::node_keys(&known.record);
+        found.push(Registered { id: known.id, host, nodes, survivors, unreachable });
+    }
+    found.into_iter().min_by_key(|entry| (entry.survivors.is_empty(), entry.unreachable.is_empty()))
 }
 
 /// Queries the members left by an earlier creation, on the ports that it used.

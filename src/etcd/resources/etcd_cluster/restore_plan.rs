@@ -74,8 +74,13 @@ pub(super) async fn query(
 
     let block = config.restore.or_default();
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
-    let subject = Subject { name, lineage: lineage(&view.desired, &view.observed) };
-    let found = match restore::find(&block, subject, &chosen).await {
+    let subject = || Subject { name, lineage: lineage(&view.desired, &view.observed) };
+    if view.desired.change.predecessor.is_some() && chosen != restore.from {
+        // The recovery can continue without it.
+        let configured = restore::find(&block, subject(), &restore.from).await.ok();
+        view.answers.configured_backup = configured.map(|backup| backup.name);
+    }
+    let found = match restore::find(&block, subject(), &chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not
         // be stopped for a missing one.

@@ -155,7 +155,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Runs the queries before a creation that need no facts, concurrently with the observation of
-    /// its hosts. A refresh runs them if the resource is on none of its hosts.
+    /// its hosts. The plan of a removal runs them if the resource is on none of its hosts.
     async fn query_early(
         _target: &Target<Self::Desired>,
         _stage: Stage,
@@ -229,6 +229,12 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         _prior: &Self::Config,
     ) -> Problems {
         Problems::new()
+    }
+
+    /// Whether a resource that is on none of its hosts may run on others, as after a move whose
+    /// state was not saved. It then stays in the state.
+    async fn may_have_moved(_target: &Target<Self::Desired>) -> bool {
+        false
     }
 
     /// Publishes the generation that an update has just recorded on the hosts.

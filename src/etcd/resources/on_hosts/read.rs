@@ -61,9 +61,8 @@ pub(super) async fn read<K: Kind>(
     }
     let is_kept =
         K::Desired::HOLDS_DATA && is_protected(&current.state.common().deletion_protection);
-    let is_gone = K::Desired::MAY_DISAPPEAR
-        && view.observed.is_gone()
-        && !desired.may_have_moved(&K::query_early(&target, Stage::Read).await.0);
+    let is_gone =
+        K::Desired::MAY_DISAPPEAR && view.observed.is_gone() && !K::may_have_moved(&target).await;
     if is_gone {
         // An interrupted removal may not have notified related resources, and no destroy follows.
         diagnostics.extend(K::after_removal(&target).await);
@@ -79,6 +78,7 @@ pub(super) async fn read<K: Kind>(
                 )
                 .hint("To get the data back, add a restore block before you apply.");
         }
+        context.in_state.release_name(desired.id());
         return Outcome::absent(diagnostics);
     }
     let mut values = current.state;

@@ -2,8 +2,8 @@
 //!
 //! Timers decide by the markers alone whether they may write, so readers must not follow a history
 //! that the timers have left. For example, `a` is recovered as `ar2`, its hosts return, and the
-//! operator deletes the marker of `ar2`. Once `a` writes again, `ar2` counts as abandoned. A missing
-//! marker alone means nothing, because a copy of the folder may lack it.
+//! operator deletes the marker of `ar2`. Once `a` writes again, `ar2` counts as abandoned. A
+//! missing marker alone means nothing, because a copy of the folder may lack it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

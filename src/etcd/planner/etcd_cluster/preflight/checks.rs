@@ -41,10 +41,7 @@ use crate::{
         },
         takeover,
     },
-    lifecycle::{
-        creation,
-        on_hosts::{self, OnHosts as _},
-    },
+    lifecycle::{creation, on_hosts},
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -155,6 +152,7 @@ pub(super) fn unfinished_creation(view: &View, state: &ClusterState<'_>, problem
 }
 
 pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+    superseded::check_unfinished_recovery(view, state, problems);
     if !superseded::refuses_recovery(state, problems) {
         admit(state, view.own_id(), problems);
     }
@@ -168,7 +166,7 @@ pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, proble
 }
 
 pub(super) fn planned_registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    if state.hosts().next().is_some() || view.desired.may_have_moved(&view.answers) {
+    if state.hosts().next().is_some() || view.answers.show_move(&view.desired) {
         registration(view, state, problems);
         return;
     }

@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn registered_name_fails_only_the_apply_while_no_host_is_observed() {
         let unreachable = |view: &mut View| {
-            view.answers.registered = Some(new_cluster::admission::Registered {
+            view.answers.registered = Some(hosts::registration::Registered {
                 unreachable: Vec::new(),
                 id: "unfinished".to_owned(),
                 host: "10.0.1.10".to_owned(),

@@ -47,7 +47,8 @@ impl<'a> ClusterState<'a> {
         self.unit(key).is_some_and(UnitFact::is_up)
     }
 
-    /// Whether `etcd-node drain` holds the locks on the host of a node, or keeps its member stopped.
+    /// Whether `etcd-node drain` holds the locks on the host of a node, or keeps its member
+    /// stopped.
     pub(crate) fn is_drained(&self, key: &NodeKey) -> bool {
         let unit = self.host(key).and_then(|host| host.units.get(formats::member::DRAIN_UNIT));
         let mut drop_ins = self.unit(key).into_iter().flat_map(|unit| &unit.drop_ins);

@@ -63,13 +63,54 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut
     }
 }
 
-/// Refuses a recovery on hosts that an earlier recovery has left behind, and returns whether it did.
+/// Refuses a recovery on hosts that an earlier recovery has left behind, and returns whether it
+/// did.
 pub(crate) fn refuses_recovery(state: &ClusterState<'_>, problems: &mut Problems) -> bool {
     let Some(lost) = &state.desired.change.predecessor else { return false };
     let found = |key| relation(state.host(key)?, lost.lineage.identity());
     let keys: Vec<_> = state.nodes().filter(|key| found(key) == Some(Relation::Earlier)).collect();
     refuse(state, &keys, Relation::Earlier, problems);
     !keys.is_empty()
+}
+
+/// Refuses to resume a recovery whose backup is not the configured one. For example, the recovery
+/// failed, the original hosts returned, and they were lost again weeks later.
+pub(crate) fn check_unfinished_recovery(
+    view: &View,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
+    let answers = &view.answers;
+    let (Some((used, _)), Some(configured)) = (&answers.backup, &answers.configured_backup) else {
+        return;
+    };
+    if used == configured {
+        return;
+    }
+    problems
+        .error(
+            NODES,
+            format!("An unfinished recovery of cluster {} has another backup", state.desired.name),
+            format!(
+                "These hosts have the data of {used}, but the restore block now selects \
+                 {configured}. Nothing was changed."
+            ),
+        )
+        .hint(format!(
+            "To finish that recovery, set restore.from = {used:?}. To restore the selected backup, \
+             remove the recovery from each host, which moves its data aside, and apply again:{}",
+            leave_commands(state, &state.nodes().collect::<Vec<_>>())
+        ));
+}
+
+/// One line for each of these hosts that has a cluster of this name.
+fn leave_commands(state: &ClusterState<'_>, keys: &[&NodeKey]) -> String {
+    let command = |key: &&NodeKey| {
+        let id = &state.host(key)?.owner.as_ref()?.id;
+        let leave = names::leave_command(&names::owner(&state.desired.name), id);
+        Some(format!("\n  ssh {} {leave}", state.desired.nodes[*key].host))
+    };
+    keys.iter().filter_map(command).collect()
 }
 
 /// Releases before 0.5.0 recorded no incarnation, but a restore has always changed etcd's own
@@ -111,10 +152,6 @@ fn refuse(
             "Choose other hosts. Or, if no client needs that cluster,",
         ),
     };
-    let commands = keys.iter().filter_map(|key| {
-        let id = &state.host(key)?.owner.as_ref()?.id;
-        Some(format!("\n  ssh {} {}", host(key), names::leave_command(&names::owner(name), id)))
-    });
     problems
         .error(
             NODES,
@@ -123,7 +160,7 @@ fn refuse(
         )
         .hint(format!(
             "{condition} remove it from each host, which moves its data aside, and apply again:{}",
-            commands.collect::<String>()
+            leave_commands(state, keys)
         ));
 }
 
@@ -194,6 +231,21 @@ mod tests {
         let view = View::of(recovering(&desired(3), &recovered(2)), observed(&desired(3)));
         let errors = check(Stage::PlanCreation, &view).errors().0;
         assert!(errors.len() == 1 && errors[0].summary.starts_with("A superseded"), "{errors:?}");
+    }
+
+    #[test]
+    fn an_unfinished_recovery_continues_only_with_the_configured_backup() {
+        let hint = |configured: &str| {
+            let mut view =
+                View::of(recovering(&recovered(1), &desired(3)), observed(&recovered(2)));
+            view.answers.backup = Some(("monday".to_owned(), None));
+            view.answers.configured_backup = Some(configured.to_owned());
+            let mut errors = check(Stage::PlanCreation, &view).errors().0.into_iter();
+            errors.find(|error| error.summary.ends_with("another backup")).map(|error| error.hint)
+        };
+        assert_eq!(hint("monday"), None);
+        let hint = hint("friday").expect("a refusal");
+        assert!(hint.contains("from = \"monday\"") && hint.contains("ssh 10.0.2.3 "), "{hint}");
     }
 
     #[test]

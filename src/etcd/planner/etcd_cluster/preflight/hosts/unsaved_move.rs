@@ -8,7 +8,7 @@ use model::Problems;
 
 use crate::{
     config::node::NODES,
-    etcd_cluster::{change::Desired, preflight::new_cluster::admission::Registered},
+    etcd_cluster::{change::Desired, preflight::hosts::registration::Registered},
 };
 
 /// Refuses to treat a cluster as lost while it may run on the other hosts in its registration.

@@ -16,7 +16,7 @@ use crate::{
         change::{Desired, nodes::staying},
         names,
         preflight::{
-            hosts::{loopback, unsaved_move, user::check_user},
+            hosts::{loopback, registration::Registered, unsaved_move, user::check_user},
             new_cluster::remains::is_leftover_member,
         },
         render::files::{InitialState, files},
@@ -99,35 +99,6 @@ pub(crate) fn admit_readdressed(
         if before.ports() != desired.ports() {
             check_ports(desired, key, now, host, problems);
         }
-    }
-}
-
-/// A cluster's entry in the consumer registry of a CA.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Registered {
-    /// ID of the cluster that owns the name.
-    pub id: String,
-    /// The CA host that the entry was read from.
-    pub host: String,
-    /// Node keys of that cluster.
-    pub nodes: Vec<String>,
-    /// The hosts that still have that cluster, or that answer and cannot be inspected. They are
-    /// probed only if the cluster seems lost, and if the state does not list them.
-    pub survivors: Vec<String>,
-    /// The probed hosts that did not answer.
-    pub unreachable: Vec<String>,
-}
-
-impl Registered {
-    /// Whether it is the cluster of `desired`, and may run on hosts that its state does not list.
-    pub(crate) fn has_other_hosts(&self, desired: &Desired) -> bool {
-        self.id == desired.id && !(self.survivors.is_empty() && self.unreachable.is_empty())
-    }
-
-    /// Whether `restore.gone_nodes` lists all of its nodes.
-    pub(crate) fn is_declared_lost(&self, desired: &Desired) -> bool {
-        let lost_nodes = desired.restore.as_ref().map_or(&[][..], |restore| &restore.lost_nodes);
-        !lost_nodes.is_empty() && self.nodes.iter().all(|node| lost_nodes.contains(node))
     }
 }
 
