@@ -144,7 +144,7 @@ fn an_unset_attribute_behaves_like_its_default() {
             let cli = Cli::new(&shared);
             let created = create(&shared, &cli).await;
             cause(&mut locked(&shared));
-            let mut skipped = Vec::new();
+            let (mut skipped, mut differences) = (Vec::new(), Vec::new());
             for (address, body) in &created.configuration {
                 let mut all = defaults::fixed(schema(address));
                 assert!(!all.is_empty(), "{address}");
@@ -167,12 +167,15 @@ fn an_unset_attribute_behaves_like_its_default() {
                         unset.behaviour(&shared, &cli).await,
                         written.behaviour(&shared, &cli).await,
                     );
-                    assert!(
-                        unset == written,
-                        "{address} on {situation}, with {group:?}:\n{written}\n\nUnset:\n{unset}"
-                    );
+                    if unset != written {
+                        let first =
+                            unset.lines().zip(written.lines()).find(|(one, other)| one != other);
+                        let (unset, written) = first.unwrap_or((&unset, &written));
+                        differences.push(format!("{address}\nunset: {unset}\nwritten: {written}"));
+                    }
                 }
             }
+            assert!(differences.is_empty(), "on {situation}:\n{}", differences.join("\n\n"));
             // The model has no restore tests, and no credentials for a final snapshot.
             assert_eq!(
                 skipped,

@@ -369,7 +369,7 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
     let (endpoints, joins) = (config.join_endpoints.to_vec(), !config.join_endpoints.is_null());
     if joins {
         check_endpoints(&endpoints, problems);
-    } else if !config.clients_moved.is_null() {
+    } else if config.clients_moved.is_true() {
         let summary = "clients_moved has no effect without join_endpoints";
         problems.warning(Config::CLIENTS_MOVED, summary, "Remove the attribute.");
     }
