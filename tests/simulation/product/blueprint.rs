@@ -42,6 +42,9 @@ pub(crate) struct Blueprint {
     pub(crate) is_unprotected: bool,
     /// Whether its nodes leave `machine` unset, as they must before all of them move.
     pub(crate) omits_machines: bool,
+    /// Whether the CA has left the members' hosts, because a move of all members allows no other
+    /// change of the cluster.
+    pub(crate) omits_standby: bool,
     /// Whether the cluster leaves `deletion_protection` unset.
     pub(crate) has_default_protection: bool,
     pub(crate) backs_up_ca: bool,
@@ -71,7 +74,9 @@ impl Blueprint {
     /// The hosts of a resource.
     pub(crate) fn hosts(&self, world: &World, address: &str) -> Vec<NodeKey> {
         match address {
-            CA if self.has(Feature::Standby) => vec![key(CA_HOST), key(STANDBY_HOST)],
+            CA if self.has(Feature::Standby) && !self.omits_standby => {
+                vec![key(CA_HOST), key(STANDBY_HOST)]
+            }
             CA => vec![key(CA_HOST)],
             _ if address == self.client() => vec![key(CLIENT_HOST)],
             _ => world.desired.nodes.keys().cloned().collect(),

@@ -235,6 +235,10 @@ impl Run {
         if !self.world().destroy_vacated_machines() {
             return Err(Check::Convergence.finding("a host that has left still has resources"));
         }
+        let blueprint = &mut self.user.blueprint;
+        if !blueprint.omits_machines && mem::take(&mut blueprint.omits_standby) {
+            self.complete().await?;
+        }
         // The guide says to remove the block after the restore.
         if self.world().desired.restore.take().is_some() {
             (self.user.blueprint.to_revision, self.user.blueprint.gone_nodes) = (None, None);

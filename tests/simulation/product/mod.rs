@@ -21,7 +21,7 @@ use crate::{env_number, in_parallel, scenarios};
 const DEFAULT_SEEDS: [u64; 4] = [7, 10, 17, 24];
 
 /// The same for the events that repeat and reverse recoveries.
-const RECOVERY_SEEDS: [u64; 2] = [7, 10];
+const RECOVERY_SEEDS: [u64; 2] = [7, 21];
 
 type Generator = fn(u64) -> Script;
 

@@ -33,6 +33,7 @@ impl Run {
     /// Returns that configuration.
     async fn prepare_move(&mut self) -> Result<Configuration, Finding> {
         self.user.blueprint.omits_machines = true;
+        self.user.blueprint.omits_standby = true;
         self.converge().await?;
         let applied = self.configuration();
         self.user.blueprint.omits_machines = false;
