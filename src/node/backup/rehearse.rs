@@ -20,7 +20,7 @@ use formats::{
     name::Name,
     timestamp::rfc3339,
 };
-use store::{Bucket, Checked, KmsCiphertext, KmsClients, Opened};
+use store::{Bucket, Checked, KmsCiphertext, KmsClients, MAX_MANIFEST_BYTES, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
@@ -40,8 +40,6 @@ use crate::{
 
 /// The working directory. The next run cleans up after an interrupted one.
 const WORK_DIRECTORY: &str = "/var/lib/etcd-node/rehearsal";
-
-const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 const CHUNK_BYTES: usize = 256 << 10;
 

@@ -9,10 +9,10 @@ use formats::{
     },
     timestamp::rfc3339,
 };
-use store::{Bucket, Opened, Pieces, copy_in_pieces, database::recover};
+use store::{Bucket, MAX_MANIFEST_BYTES, Opened, Pieces, copy_in_pieces, database::recover};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use super::{MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
+use super::{RestoreTest, compare, damaged, identity};
 use crate::{
     backup::{chain, destination::store_failure, source},
     failure::Failed,
