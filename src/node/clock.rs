@@ -11,16 +11,6 @@ pub(crate) fn now_ms() -> i64 {
         .map_or(0, |elapsed| i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// When PID 1 started, in Unix milliseconds. A container's uptime would be that of its machine, and
-/// a timer's sandbox cannot reach systemd.
-pub(crate) fn booted_ms() -> Option<i64> {
-    let stat = input::read_to_string("/proc/1/stat", input::SMALL_FILE_BYTES).ok()?;
-    // `starttime` in proc_pid_stat(5), in hundredths of a second since the kernel started.
-    let ticks: i64 = stat.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse().ok()?;
-    let uptime = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    Some(now_ms() - (uptime.tv_sec * 1000 + uptime.tv_nsec / 1_000_000) + ticks * 10)
-}
-
 /// The monotonic clock, which systemd's timers use.
 pub(crate) fn monotonic_us() -> i64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use formats::backup::{Job, Manifest, Secrets, complete};
+use formats::backup::{Job, Manifest, Secrets};
 use store::Places;
 use tokio::sync::mpsc;
 
@@ -60,10 +60,10 @@ pub(super) async fn attempt(
     };
     let before = job::load_record(root, &job.name);
     let is_saved = before.content == content && before.fingerprint == job.fingerprint();
-    // A standby cannot know whether the active node has newer keys.
-    let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
-    if is_saved && !is_forced && is_backed_up(&places, job, &before.object, signs).await? {
+    if is_saved && !is_forced && backup_exists(&places, &folder, &before.object).await? {
         let text = format!("the CA is unchanged since {}", before.object);
+        // A standby cannot know whether the active node has newer keys.
+        let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
         return Ok(done(text, before.object, signs));
     }
     let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
@@ -71,7 +71,6 @@ pub(super) async fn attempt(
     let turn = turn.map_err(store_failure)?;
     if let Turn::Taken(name) = &turn
         && !job::must_verify_settings(root, job)
-        && !(is_saved && signs)
     {
         let place = places.path(name);
         let text = format!("another host has already backed up the CA: {place}");
@@ -107,32 +106,15 @@ pub(super) async fn attempt(
     Ok(done(text, path, true))
 }
 
-/// Whether this host's last backup still exists. A user may have emptied the store. On the active
-/// node, it must also be the newest, because a former host that no marker stops may have written a
-/// later one with withdrawn keys.
-async fn is_backed_up(
-    places: &Places<'_>,
-    job: &Job,
-    object: &str,
-    is_active: bool,
-) -> Result<bool, Failed> {
-    let Some(bucket) = places.bucket else {
-        return Ok(std::path::Path::new(object).exists());
-    };
-    let stored = complete(&bucket.list(places.folder).await.map_err(store_failure)?);
-    let Some(position) = stored.iter().position(|(name, _)| places.path(name) == object) else {
-        return Ok(false);
-    };
-    if !is_active || position == 0 {
-        return Ok(true);
+/// Whether the newest backup still exists. A user may have emptied the store.
+async fn backup_exists(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
+    match (places.bucket, places.directory) {
+        (Some(bucket), _) => {
+            let start = format!("s3://{}/", bucket.name());
+            let path = object.strip_prefix(&start).unwrap_or(folder);
+            let found = bucket.list(path).await.map_err(store_failure)?;
+            Ok(!found.is_empty())
+        }
+        _ => Ok(std::path::Path::new(object).exists()),
     }
-    // A backup from before the boot may be that of a node which took over while this one was down.
-    // No upload could displace one that is dated in the future.
-    let Some(booted_ms) = clock::booted_ms() else { return Ok(true) };
-    let is_displaced = stored[..position].iter().any(|(name, _)| {
-        name.cluster_id == job.cluster_id
-            && name.schedule == job.name.as_str()
-            && (booted_ms..=clock::now_ms()).contains(&(name.taken_s * 1000))
-    });
-    Ok(!is_displaced)
 }

@@ -40,18 +40,8 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
     assert!(refusal.contains("ca-main/incarnations/"), "{refusal}");
     assert_eq!(backups(), before);
 
-    // The active node displaces the backup of any other host, once.
+    // After a partition, the active node cannot know whether another has taken over.
     force(2)?;
-    for index in [0, 2, 0] {
-        elapse(index)?;
-        assert_eq!(backups().len(), before.len() + 2);
-    }
-
-    // It cannot know whether another node took over while it was down.
-    hosts[0].kill()?;
-    force(2)?;
-    std::thread::sleep(std::time::Duration::from_secs(1)); // Names have whole seconds.
-    hosts[0].boot()?;
     let before = backups();
     elapse(0)?;
     assert_eq!(backups(), before);
