@@ -48,9 +48,12 @@ impl InState {
         held(&self.moved).insert(cluster_id.to_owned());
     }
 
-    /// Core refreshes a cluster before the resources that refer to it.
-    pub(crate) fn has_moved(&self, cluster_id: &str) -> bool {
+    /// Whether a cluster may run on other hosts than these. Core refreshes it before the resources
+    /// that refer to it, and may have saved its move without theirs.
+    pub(crate) fn has_moved(&self, cluster_id: &str, hosts: &BTreeSet<&String>) -> bool {
+        let nodes = self.get(cluster_id).unwrap_or_default().nodes.entries;
         held(&self.moved).contains(cluster_id)
+            || nodes.values().any(|node| !hosts.contains(&node.host))
     }
 
     /// Whether Core has shown no object so far.

@@ -119,7 +119,8 @@ impl Kind for EtcdBackupSchedule {
     }
 
     async fn may_have_moved(target: &Target<Desired>) -> bool {
-        target.hosts.context().in_state.has_moved(&target.desired.cluster.id)
+        let hosts = target.desired.nodes().values().map(|node| &node.host).collect();
+        target.hosts.context().in_state.has_moved(&target.desired.cluster.id, &hosts)
     }
 
     /// Writes the marker that stops a CA's former hosts. After a failure, the next timer does.
