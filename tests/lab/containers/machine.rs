@@ -132,6 +132,7 @@ impl Machine {
             // It may have exited in the meantime.
             let _ = run(&["ip", "link", "delete", "dev", &link]);
         }
+        self.remove_export_mount();
         // setsid forks once more, which orphans the container so that a test process need not reap
         // it.
         let mut start = command(&["setsid", "--fork", "sh", "-ceu", KEEP, "sh"]);
@@ -247,8 +248,19 @@ impl Machine {
         for process in [Some(keeper), supervisor.as_ref(), init.as_ref()].into_iter().flatten() {
             process.kill(EXIT_TIMEOUT).map_err(failed)?;
         }
+        self.remove_export_mount();
         cgroup::remove(&self.name)?;
         Ok(())
+    }
+
+    /// A killed systemd-nspawn 256 or later leaves this mount, and then refuses the machine's name.
+    fn remove_export_mount(&self) {
+        let path = format!("/run/systemd/nspawn/unix-export/{}", self.name);
+        if Path::new(&path).exists() {
+            // If it remains, the next start reports it.
+            let _ = run(&["umount", "--lazy", &path]);
+            let _ = fs::remove_dir(&path);
+        }
     }
 
     /// The error for a container that does not run.
