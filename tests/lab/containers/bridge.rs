@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::command::{self, run};
+use crate::containers::firewall;
 
 /// The offset of the last byte of a host's address. The machine that runs the lab has 1.
 const FIRST_HOST: u8 = 10;
@@ -156,6 +157,7 @@ impl Network {
         if !self.is_marked(owner) {
             return Err(Error::NotOurs { bridge });
         }
+        firewall::remove(&bridge);
         run(&["ip", "link", "delete", &bridge, "type", "bridge"])
             .map_err(|source| Error::Remove { bridge, source })?;
         Ok(())
@@ -219,7 +221,7 @@ impl Network {
         for step in steps {
             run(step).map_err(|source| Error::Make { bridge: bridge.clone(), source })?;
         }
-        Ok(())
+        firewall::admit(&bridge).map_err(|source| Error::Make { bridge, source })
     }
 }
 

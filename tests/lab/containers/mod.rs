@@ -7,6 +7,7 @@ pub mod cgroup;
 pub mod clients;
 pub mod credentials;
 pub(crate) mod enter;
+mod firewall;
 pub mod host;
 pub mod lab;
 pub mod link;
