@@ -30,6 +30,16 @@ pub enum Error {
     },
 }
 
+impl Error {
+    /// The cause without the command line, which may be a whole script.
+    pub(crate) fn first_line(&self) -> String {
+        match self {
+            Self::Failed { output, .. } => output.lines().next().unwrap_or_default().to_owned(),
+            Self::Start { source, .. } => source.to_string(),
+        }
+    }
+}
+
 /// Stops the AWS SDK from querying the instance metadata service for credentials.
 pub const NO_AWS_METADATA: (&str, &str) = ("AWS_EC2_METADATA_DISABLED", "true");
 

@@ -23,6 +23,7 @@ use crate::peers::provider::{self, Cli, Provider};
 use crate::prerequisite;
 use crate::progress;
 use crate::repository;
+use crate::rootless;
 use crate::runner::preflight;
 
 /// The number of hosts that the quickstart needs.
@@ -130,8 +131,8 @@ pub fn create(home: &Home) -> Result<Demo, Error> {
     let (cli, binary) = cli;
     let runner = Runner { home, provider, binary, directory: home.demo() };
     // Where the lab could download the upstream releases, the provider downloads them too, as it
-    // does for a user.
-    let mut is_online = Download::uses_default_origin();
+    // does for a user. The network of a rootless lab has no uplink.
+    let mut is_online = Download::uses_default_origin() && !rootless::is_active();
     for program in &programs {
         is_online &= program.release_archive(home)?.is_some();
     }
@@ -147,11 +148,6 @@ pub fn create(home: &Home) -> Result<Demo, Error> {
 
 /// Destroys the cluster, then removes the hosts and the directory. Succeeds if there is no demo.
 pub fn destroy(home: &Home) -> Result<(), Error> {
-    let lab = match Lab::open(home, DEFAULT_LAB) {
-        Ok(lab) => lab,
-        Err(lab::Error::NotUp { .. }) => return Ok(()),
-        Err(error) => return Err(error.into()),
-    };
     let directory = home.demo();
     if directory.join("terraform.tfstate").exists() {
         provider::forget_lock(&directory)?;
@@ -161,13 +157,17 @@ pub fn destroy(home: &Home) -> Result<(), Error> {
             binary: choose_cli(home)?.1,
             directory,
         };
+        hosts(home)?;
         runner.run("init", &[])?;
         // Deletion protection must be disabled by an apply first.
         let unprotected = ["-auto-approve", "-var=protected=false"];
         runner.run("apply", &unprotected)?;
         runner.run("destroy", &unprotected)?;
     }
-    Ok(lab.down()?)
+    match Lab::open(home, DEFAULT_LAB) {
+        Err(lab::Error::NotUp { .. }) => Ok(()),
+        lab => Ok(lab?.down()?),
+    }
 }
 
 /// A supported CLI from the PATH, or else the lab's OpenTofu.

@@ -52,7 +52,7 @@ impl Home {
             .filter(|_| !rustix::process::geteuid().is_root())
             .map(|cache| cache.join("etcd-lab"));
         let root = set(HOME_VARIABLE).or(own).unwrap_or_else(|| DEFAULT_HOME.into());
-        let home = Self { root, inlines: false };
+        let home = Self { root: std::path::absolute(&root).unwrap_or(root), inlines: false };
         for directory in ["bases", "labs", "locks", "programs"] {
             make_directory(&home.root.join(directory))?;
         }

@@ -3,8 +3,8 @@
 //!
 //! A host is a Debian root booted by systemd-nspawn, with real systemd and sshd and its own address
 //! on a bridge without an uplink. The binaries (etcd, step-ca, tofu) are downloaded or built from
-//! source once, and cached. Hosts need root on a Debian-like Linux. The lab installs missing
-//! prerequisites, removes the leftovers of killed runs, and touches nothing else.
+//! source once, and cached. Hosts need a Debian-like Linux. As root, the lab installs missing
+//! prerequisites. It removes the leftovers of killed runs, and touches nothing else.
 //!
 //! The lab knows nothing about the provider's behaviour: all expectations are in the tests.
 
@@ -27,6 +27,7 @@ pub mod process;
 pub mod progress;
 pub mod release;
 pub mod repository;
+pub mod rootless;
 pub mod runner;
 pub mod soak;
 pub mod suite;

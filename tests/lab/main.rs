@@ -22,7 +22,7 @@ use lab::peers::program::Program;
 use lab::peers::provider::{self, Cli, Provider};
 use lab::{
     Home, Host, Lab, Spec, bench, containers::lab as labs, demo, peers::archive, peers::upstream,
-    prerequisite, progress, release, runner::preflight,
+    prerequisite, progress, release, rootless, runner::preflight,
 };
 
 /// Prints a line, and tolerates a reader that has closed the pipe.
@@ -57,6 +57,12 @@ fn main() -> ExitCode {
 
 fn run(action: Action) -> Outcome {
     let home = Home::open()?;
+    if matches!(action, Action::Bench { .. }) {
+        rootless::require_root("a benchmark")?;
+    }
+    if action.needs_hosts() || matches!(action, Action::Test(_)) {
+        rootless::enter(&home);
+    }
     if action.needs_hosts() {
         preflight::require_hosts(&home)?;
     }
@@ -183,11 +189,18 @@ fn show_demo(home: &Home) -> Outcome {
 
 /// Replaces this process with the CLI, in the current directory.
 fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
+    // `init` may download, and reaches no host.
+    let is_init = arguments.iter().any(|argument| argument == "init");
+    if !is_init && labs::any_persists(home)? {
+        rootless::enter(home);
+        if let Some(reason) = rootless::refusal() {
+            return Err(reason.into());
+        }
+    }
     let provider = Provider::ensure(home)?;
     let directory = std::env::current_dir()?;
     let changed = arguments.iter().find_map(|argument| argument.strip_prefix("-chdir="));
     let module = changed.map_or_else(|| directory.clone(), |inner| directory.join(inner));
-    let is_init = arguments.iter().any(|argument| argument == "init");
     // Terragrunt runs `init` automatically for any command.
     if cli == Cli::Terragrunt || (is_init && upstream::is_used(&module)?) {
         upstream::ensure(home)?;
@@ -203,6 +216,7 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
         provider.command_of(home, &cli.interactive_binary(home)?, &directory)
     };
     command.args(arguments).stdin(std::process::Stdio::inherit());
+    rootless::enter_network()?;
     Err(command.exec().into())
 }
 

@@ -5,6 +5,7 @@ use crate::home::{self, Home};
 use crate::platform::Architecture;
 use crate::progress;
 use crate::repository;
+use crate::rootless;
 use crate::suite::note;
 
 /// Pairs of a file (a binary name or a full path) and the package that provides it.
@@ -51,7 +52,7 @@ const TESTS: [Prerequisite; 3] =
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
-    #[error("install {packages}, which the lab cannot do without root")]
+    #[error("packages are missing: run `sudo apt-get install {packages}`")]
     NotRoot { packages: String },
     /// A binary that apt does not provide is missing.
     #[error("{program} is missing: {hint}")]
@@ -65,6 +66,11 @@ pub enum Error {
 /// Checks that hosts can be created.
 pub fn for_hosts(home: &Home) -> Result<(), Error> {
     install(home, &HOSTS)
+}
+
+/// Checks that an ordinary user can create hosts.
+pub(crate) fn for_rootless_hosts(home: &Home) -> Result<(), Error> {
+    install(home, &[&HOSTS[..], &[("newuidmap", "uidmap")]].concat())
 }
 
 /// Checks that virtual machines can be created.
@@ -113,7 +119,9 @@ pub(crate) fn for_talos(home: &Home) -> Result<(), Error> {
 
 /// Installs what a test run with hosts needs on this machine, in one run of apt.
 pub(crate) fn for_tests(home: &Home) -> Result<(), Error> {
-    install(home, &[&HOSTS[..], &EXAMPLES].concat())
+    // An ordinary user lacks only the tests that need one of the tools.
+    let tools: &[Prerequisite] = if may_install() { &EXAMPLES } else { &[] };
+    install(home, &[&HOSTS, tools].concat())
 }
 
 /// Checks that a binary is there. An SSH server is never installed on this machine, where its
@@ -162,8 +170,8 @@ pub fn for_programs() -> Result<(), Error> {
     })
 }
 
-pub(crate) fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
+fn may_install() -> bool {
+    rustix::process::geteuid().is_root() && !rootless::is_active()
 }
 
 fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
@@ -188,7 +196,7 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
     if !is_there("apt-get") {
         return Err(Error::NoApt { packages: shown });
     }
-    if !is_root() {
+    if !may_install() {
         return Err(Error::NotRoot { packages: shown });
     }
     progress::log(&format!("installing {shown}"));

@@ -45,6 +45,7 @@ pub(crate) fn soak(home: &Home, options: &Soak) -> Outcome {
         return report(&Journal::open(home)?, &selection);
     }
     // Most soak tests have no row that says whether they boot hosts.
+    lab::rootless::require_root("the soak")?;
     preflight::require_hosts(home)?;
     selection.shard = options.shard;
     selection.deadline = deadline(options.budget);

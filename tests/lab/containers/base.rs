@@ -15,10 +15,11 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::command::{self, command, run};
+use crate::command::{self, run};
 use crate::home::{self, Home};
 use crate::prerequisite;
 use crate::progress;
+use crate::rootless;
 use crate::suite::note;
 
 /// Environment variable that names the Debian mirror to take releases from.
@@ -64,6 +65,8 @@ const MASKED_GENERATORS: [&str; 11] = [
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
+    #[error(transparent)]
+    NeedsRoot(#[from] rootless::NeedsRoot),
     #[error("unknown release {name:?}: bullseye, bookworm or trixie")]
     UnknownRelease { name: String },
     #[error(
@@ -163,12 +166,14 @@ pub(crate) fn with_packages(
 }
 
 fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
+    rootless::require_uplink()?;
     let mirror = mirror()?;
     progress::log(&format!("creating a Debian {release} root (once, about a minute)"));
     let unfinished = root.with_extension("unfinished");
     clear(release, &unfinished)?;
-    let mut debootstrap = command(&["debootstrap", "--variant=minbase"]);
+    let mut debootstrap = rootless::installer("debootstrap", &unfinished);
     debootstrap
+        .arg("--variant=minbase")
         .arg(format!("--include={packages}"))
         .arg(release.name())
         .arg(&unfinished)
@@ -206,20 +211,29 @@ pub(crate) fn layer(
     for part in ["upper", "work", "root"] {
         home::make_directory(&unfinished.join(part))?;
     }
-    let below: Vec<String> = below.iter().map(|layer| layer.display().to_string()).collect();
-    let options = format!(
-        "lowerdir={},upperdir={},workdir={}",
-        below.join(":"),
-        unfinished.join("upper").display(),
-        unfinished.join("work").display()
-    );
-    run(&["mount", "-t", "overlay", "etcd-lab", "-o", &options, &root.display().to_string()])
-        .map_err(|source| Error::Mount { release, source })?;
+    mount_overlay(below, unfinished).map_err(|source| Error::Mount { release, source })?;
     let result = work(&root);
     unmount(release, &root)?;
     result?;
     into_place(release, &unfinished.join("upper"), finished)?;
     clear(release, unfinished)
+}
+
+/// Mounts the layers `below`, uppermost first, with the `upper`, `work` and `root` of `directory`.
+pub(super) fn mount_overlay(
+    below: &[impl AsRef<Path>],
+    directory: &Path,
+) -> Result<(), command::Error> {
+    let below: Vec<_> = below.iter().map(|layer| layer.as_ref().to_string_lossy()).collect();
+    let (below, directory) = (below.join(":"), directory.display());
+    let mut options =
+        format!("lowerdir={below},upperdir={directory}/upper,workdir={directory}/work");
+    if rootless::is_in_user_namespace() {
+        // Only the machine's root may set the default attributes, `trusted.overlay.*`.
+        options += ",userxattr";
+    }
+    run(&["mount", "-t", "overlay", "etcd-lab", "-o", &options, &format!("{directory}/root")])
+        .map(drop)
 }
 
 fn unmount(release: Release, root: &Path) -> Result<(), Error> {

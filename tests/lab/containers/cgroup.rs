@@ -8,6 +8,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::rootless;
+
 const MOUNT: &str = "/sys/fs/cgroup";
 pub(crate) const OURS: &str = "etcd-lab";
 
@@ -47,9 +49,20 @@ pub(crate) fn remove(name: &str) -> Result<(), Error> {
     Ok(())
 }
 
+/// The mount point of cgroup v2, and the directory of this process's group.
+pub(crate) fn own() -> Option<(PathBuf, PathBuf)> {
+    let mut mounts = [PathBuf::from(MOUNT), Path::new(MOUNT).join("unified")].into_iter();
+    let mount = mounts.find(|mount| mount.join("cgroup.controllers").exists())?;
+    let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
+    let own = mount.join(groups.lines().find_map(|line| line.strip_prefix("0::/"))?);
+    Some((mount, own))
+}
+
 fn directories(name: &str) -> Vec<PathBuf> {
     let mount = Path::new(MOUNT);
-    let trees = if mount.join("cgroup.controllers").exists() {
+    let trees = if rootless::is_active() {
+        Vec::from_iter(own().map(|(_, delegated)| delegated))
+    } else if mount.join("cgroup.controllers").exists() {
         vec![mount.to_owned()]
     } else {
         vec![mount.join("systemd"), mount.join("unified")]

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::command::{NO_AWS_METADATA, command};
 use crate::containers::cgroup;
+use crate::rootless;
 
 /// Debian's default `PATH`.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -31,11 +32,13 @@ impl View {
     /// Returns a command to append a binary and arguments to. Its changes to `root` are discarded
     /// when it exits, and it exits with this process.
     pub(crate) fn enter(&self, root: &Path, directory: &Path) -> Command {
-        let mut nspawn = command(&[
-            // The root is shut down if its supervising process is killed.
-            "setpriv",
-            "--pdeathsig",
-            "KILL",
+        // The root is shut down if its supervising process is killed.
+        let mut nspawn = command(&["setpriv", "--pdeathsig", "KILL"]);
+        if let Some(network) = rootless::network() {
+            // A user namespace can mount sysfs only for a network that it owns.
+            nspawn.arg("nsenter").arg(format!("--net={network}"));
+        }
+        nspawn.args([
             "systemd-nspawn",
             "--volatile=overlay",
             "--as-pid2",

@@ -181,7 +181,8 @@ impl Host {
     pub fn ssh(&self) -> Command {
         let mut ssh =
             command(&["ssh", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=yes"]);
-        ssh.arg("-i").arg(self.private_key_file());
+        // In a user namespace, ssh rejects the owner of the machine's configuration files.
+        ssh.args(["-F", "/dev/null", "-i"]).arg(self.private_key_file());
         ssh.arg("-o").arg(format!("UserKnownHostsFile={}", self.known_hosts_file().display()));
         ssh.arg("-l").arg(self.user()).arg(self.address().to_string());
         ssh

@@ -16,11 +16,13 @@ use crate::containers::cgroup;
 use crate::containers::credentials;
 use crate::containers::host::{self, Host};
 use crate::containers::overlay;
+use crate::containers::package;
 use crate::containers::record::{self, FORMAT, Record};
 use crate::containers::spec::{Access, HostSpec, Spec};
 use crate::home::{self, Home};
 use crate::process::Process;
 use crate::progress;
+use crate::rootless;
 
 /// The maximum number of hosts. Their addresses differ only in the last byte.
 const MOST_HOSTS: usize = 99;
@@ -36,6 +38,8 @@ pub enum Error {
     Base(#[from] base::Error),
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
+    #[error("failed to enter the network of the hosts")]
+    Network(#[source] io::Error),
     /// Names become directory and host names.
     #[error("invalid lab name {name:?}: use 1 to 32 characters of a-z, 0-9 and inner hyphens")]
     InvalidName { name: String },
@@ -87,6 +91,11 @@ impl Lab {
         check_name(&spec.name)?;
         check_size(spec.hosts.len())?;
         crate::suite::note::boots_hosts();
+        // Downloads come first, because the network of the hosts may have no uplink.
+        for host in &spec.hosts {
+            package::ensure(home, host.release, &host.with_packages)?;
+        }
+        rootless::enter_network().map_err(Error::Network)?;
         sweep(home)?;
         let _lock = home.lock(&format!("lab-{}", spec.name))?;
         let directory = home.labs().join(&spec.name);
@@ -137,6 +146,7 @@ impl Lab {
             directory,
         };
         lab.hosts = lab.recorded_hosts();
+        rootless::enter_network().map_err(Error::Network)?;
         Ok(lab)
     }
 
@@ -206,11 +216,6 @@ impl Lab {
     }
 
     fn create(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
-        // Creating a base takes a minute, so do that sequentially and before the network is
-        // claimed.
-        for spec in specs {
-            base::ensure(&self.home, spec.release)?;
-        }
         self.record.network = Some(Network::claim(
             &self.owner(),
             specs.iter().any(|spec| spec.sorts_after_loopback),
@@ -284,6 +289,7 @@ impl Lab {
     }
 
     fn remove(&mut self) -> Result<(), Error> {
+        rootless::enter_network().map_err(Error::Network)?;
         for host in self.recorded_hosts() {
             host.end().map_err(|source| self.host_failed(&host, source))?;
         }
@@ -322,6 +328,12 @@ impl Lab {
     fn save(&self) -> Result<(), Error> {
         Ok(self.record.save(&self.directory)?)
     }
+}
+
+/// Whether there is a lab other than those of tests.
+pub fn any_persists(home: &Home) -> Result<bool, Error> {
+    let record = |name: String| Record::load(&home.labs().join(name)).ok().flatten();
+    Ok(Lab::names(home)?.into_iter().filter_map(record).any(|record| record.owner.is_none()))
 }
 
 /// Removes labs whose creation was killed or whose owner has exited.

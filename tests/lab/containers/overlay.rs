@@ -13,12 +13,15 @@ use crate::containers::base;
 use crate::containers::package;
 use crate::containers::spec::HostSpec;
 use crate::home::Home;
+use crate::rootless;
 
 /// A host's root could not be mounted or unmounted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Base(#[from] base::Error),
+    #[error(transparent)]
+    NeedsRoot(#[from] rootless::NeedsRoot),
     /// A command that mounts or creates a file system failed.
     #[error("{step}")]
     Mount { step: &'static str, source: command::Error },
@@ -50,23 +53,16 @@ pub(crate) fn mount(home: &Home, spec: &HostSpec, directory: &Path) -> Result<()
 fn mount_all(home: &Home, spec: &HostSpec, directory: &Path) -> Result<(), Error> {
     let root = root(directory);
     let layers = package::ensure(home, spec.release, &spec.with_packages)?;
-    let layers: Vec<String> = layers.iter().map(|layer| layer.display().to_string()).collect();
     for part in ["upper", "work", "root"] {
         let part = directory.join(part);
         fs::create_dir_all(&part).map_err(|source| Error::Make { path: part, source })?;
     }
-    let options = format!(
-        "lowerdir={},upperdir={},workdir={}",
-        layers.join(":"),
-        directory.join("upper").display(),
-        directory.join("work").display()
-    );
-    let mounted = |argv: &[&str]| {
-        run(argv).map(drop).map_err(|source| Error::Mount { step: "mount the root", source })
-    };
+    let failed = |source| Error::Mount { step: "mount the root", source };
+    let mounted = |argv: &[&str]| run(argv).map(drop).map_err(failed);
     let at = |inner: &str| root.join(inner).display().to_string();
-    mounted(&["mount", "-t", "overlay", "etcd-lab", "-o", &options, &root.display().to_string()])?;
+    base::mount_overlay(&layers, directory).map_err(failed)?;
     if let Some(bytes) = spec.disk_bytes {
+        rootless::require_root("a host with a dedicated disk")?;
         disk(directory, &root, bytes)?;
     }
     if spec.is_noexec {

@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-use crate::command::{self, command};
+use crate::command;
 use crate::containers::base::{self, Error, Release};
 use crate::home::Home;
 use crate::progress;
+use crate::rootless;
 
 /// Increment this when [`install`] changes, to invalidate cached layers.
 const RECIPE: &str = "1";
@@ -37,6 +38,7 @@ pub(crate) fn ensure(
     let name = name(release, &packages, &below);
     let layer = home.bases().join(&name);
     if !layer.is_dir() {
+        rootless::require_uplink()?;
         let _lock = home.lock(&name)?;
         if !layer.is_dir() {
             progress::log(&format!(
@@ -85,7 +87,7 @@ fn install(release: Release, root: &Path, packages: &[String]) -> Result<(), Err
     )?;
     let shown = packages.join(" ");
     let apt = |arguments: &[&str]| {
-        let mut apt = command(&["chroot"]);
+        let mut apt = rootless::installer("chroot", root);
         apt.arg(root).args(["apt-get", "-qq"]).args(arguments);
         apt.env("DEBIAN_FRONTEND", "noninteractive");
         command::long(&format!("installing {shown}"), &mut apt)

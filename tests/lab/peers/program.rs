@@ -20,6 +20,7 @@ use crate::platform::Architecture;
 use crate::prerequisite;
 use crate::progress;
 use crate::repository;
+use crate::rootless;
 use crate::suite::note;
 
 /// A binary could not be built or found.
@@ -27,6 +28,8 @@ use crate::suite::note;
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
+    #[error(transparent)]
+    NeedsRoot(#[from] rootless::NeedsRoot),
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     #[error("failed to access {}", path.display())]
@@ -285,6 +288,7 @@ fn install(
     if directory.is_dir() {
         return Ok(true);
     }
+    rootless::require_uplink()?;
     let unfinished = home.programs().join(format!("unfinished-{lock}"));
     let failed = |source| Error::File { path: unfinished.clone(), source };
     match fs::remove_dir_all(&unfinished) {

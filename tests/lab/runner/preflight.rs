@@ -10,6 +10,7 @@ use crate::command::{self, command};
 use crate::home::Home;
 use crate::prerequisite;
 use crate::progress;
+use crate::rootless;
 use crate::runner::workspace;
 use crate::tier;
 
@@ -26,7 +27,7 @@ const BUILT_GB: u64 = 3;
 const TEST_BINARY: &str = "sample-provider";
 
 /// Does in a private namespace what booting a host does. `$1` is a directory in the lab's home.
-const PROBE: &str = r#"cd "$1"; mkdir lower upper work root; mknod lower/null c 1 3
+const PROBE: &str = r#"cd "$1"; mkdir lower upper work root
 mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work probe root
 if command -v ip >/dev/null; then ip link add probe type bridge; fi"#;
 
@@ -92,7 +93,12 @@ impl Preflight {
             Some((name.to_owned(), tier::why_unavailable(home, name, no_hosts.as_deref())?))
         };
         let lacking: BTreeMap<String, String> = names.into_iter().filter_map(lack).collect();
-        let lines = lacking.iter().map(|(name, reason)| format!("{name}: {reason}"));
+        let mut by_reason = BTreeMap::<&str, Vec<&str>>::new();
+        for (name, reason) in &lacking {
+            by_reason.entry(reason).or_default().push(name);
+        }
+        let lines =
+            by_reason.iter().map(|(reason, names)| format!("{}: {reason}", names.join(", ")));
         if is_ci() && !lacking.is_empty() {
             return Err(Error::Incomplete(lines.collect()));
         }
@@ -131,32 +137,22 @@ pub(crate) fn require_space_for_demo(home: &Home) -> Result<(), Error> {
 fn why_no_hosts(home: &Home) -> Option<String> {
     if !cfg!(target_os = "linux") {
         return Some(
-            "the lab's hosts are Linux containers: use a Linux virtual machine".to_owned(),
+            "the lab's hosts are Linux containers: use tests/lab/Containerfile".to_owned(),
         );
     }
-    if !prerequisite::is_root() {
-        return Some(
-            "the lab's hosts need root: prefix the command with `sudo --preserve-env env \
-             \"PATH=$PATH\" \"HOME=$HOME\"`"
-                .to_owned(),
-        );
+    if let Some(reason) = rootless::refusal() {
+        return Some(reason.to_owned());
     }
     let probe = || {
         let directory = tempfile::tempdir_in(home.path()).map_err(|error| error.to_string())?;
         let mut unshare =
             command(&["unshare", "--mount", "--net", "--pid", "--fork", "sh", "-ec", PROBE, "sh"]);
-        command::output(unshare.arg(directory.path())).map_err(|error| match error {
-            command::Error::Failed { output, .. } => {
-                output.lines().next().unwrap_or_default().to_owned()
-            }
-            error @ command::Error::Start { .. } => command::causes(&error),
-        })
+        command::output(unshare.arg(directory.path())).map_err(|error| error.first_line())
     };
     let cause = probe().err()?;
     Some(format!(
-        "the lab's hosts need namespaces, bridges, and device nodes and overlay mounts in {} \
-         ({cause}): use a virtual machine, or a privileged container with ETCD_LAB_HOME on a \
-         volume",
+        "the lab's hosts need namespaces, bridges, and overlay mounts in {} ({cause}): use sudo, \
+         a virtual machine, or a privileged container with ETCD_LAB_HOME on a volume",
         home.path().display()
     ))
 }

@@ -16,6 +16,7 @@ use crate::peers::provider::{self, Provider};
 use crate::prerequisite;
 use crate::progress;
 use crate::repository;
+use crate::rootless;
 use crate::runner::preflight::{self, Preflight};
 use crate::runner::pristine::{self, Pristine};
 use crate::runner::stage::Stage;
@@ -58,6 +59,8 @@ pub enum Error {
     Suite(#[from] suite::Error),
     #[error(transparent)]
     Times(#[from] times::Error),
+    #[error("failed to enter the network of the hosts")]
+    Network(#[source] std::io::Error),
     #[error("the build printed {0} warnings of Clippy or the compiler")]
     Warnings(usize),
     #[error(
@@ -345,6 +348,7 @@ impl Run<'_> {
         };
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         progress::log(&format!("{} tests", tests.len()));
+        rootless::enter_network().map_err(Error::Network)?;
         finished.extend(self.pool(cores.saturating_mul(WORKERS_PER_CORE), &prepare)?.run(&tests)?);
         if self.preflight.can_boot_hosts() {
             // A test that failed or timed out has left its hosts.

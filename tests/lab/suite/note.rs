@@ -7,12 +7,14 @@ use std::io::{self, Write};
 pub(super) const VARIABLE: &str = "ETCD_LAB_TEST_NOTES";
 
 const BOOTED_HOSTS: &str = "booted-hosts";
+const CANNOT_RUN: &str = "cannot-run ";
 const NEEDS: &str = "needs ";
 const SKIPPED: &str = "skipped ";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Note {
     BootedHosts,
+    CannotRun(String),
     Needs(String),
     Skipped(String),
 }
@@ -25,6 +27,11 @@ pub fn skip(reason: &str) {
         // Not `eprintln!`, whose output libtest hides for a test that passes.
         writeln!(io::stderr(), "{line}").expect("standard error is open");
     }
+}
+
+/// Reports that this test is about to fail because of a limit of this machine.
+pub(crate) fn cannot_run(reason: &str) {
+    append(&format!("{CANNOT_RUN}{reason}"));
 }
 
 /// Reports that this test boots hosts, which allows one retry.
@@ -53,6 +60,7 @@ pub(super) fn read(text: &str) -> Vec<Note> {
         let after = |start: &str| line.strip_prefix(start).map(str::to_owned);
         let booted = (line == BOOTED_HOSTS).then_some(Note::BootedHosts);
         booted
+            .or_else(|| after(CANNOT_RUN).map(Note::CannotRun))
             .or_else(|| after(NEEDS).map(Note::Needs))
             .or_else(|| after(SKIPPED).map(Note::Skipped))
     };

@@ -14,6 +14,7 @@ use super::{
 };
 use crate::command;
 use crate::progress;
+use crate::runner::preflight::is_ci;
 use crate::tier::Installer;
 
 /// How often an idle worker checks whether a peer has been installed.
@@ -137,17 +138,21 @@ impl Pool<'_> {
                 Note::BootedHosts => booted_hosts = true,
                 Note::Needs(need) => drop(finished.needs.insert(need)),
                 Note::Skipped(reason) if has_passed => finished.verdict = Verdict::Skipped(reason),
-                Note::Skipped(_) => {}
+                Note::CannotRun(reason) if !has_passed && status.is_some() && !is_ci() => {
+                    finished.verdict = Verdict::NotRun(reason);
+                }
+                Note::Skipped(_) | Note::CannotRun(_) => {}
             }
         }
         let label = match finished.verdict {
             _ if status.is_none() => "TIMED OUT",
             Verdict::Skipped(_) => "SKIPPED",
+            Verdict::NotRun(_) => "NOT RUN",
             Verdict::Failed => "FAILED",
             _ => "ok",
         };
         progress::log(&format!("{label} {} ({:.1} s)", finished.name, finished.time.as_secs_f64()));
-        if !has_passed && !streams {
+        if finished.verdict == Verdict::Failed && !streams {
             progress::pass_on(&printed);
         }
         record(std::slice::from_ref(&finished), self.selection)?;

@@ -22,6 +22,8 @@ use crate::{containers::cgroup, prerequisite, repository};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
+    NeedsRoot(#[from] crate::rootless::NeedsRoot),
+    #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     #[error(transparent)]
     Program(#[from] program::Error),
@@ -59,6 +61,7 @@ impl Site {
         note::needs("root");
         prerequisite::for_hosts(home)?;
         prerequisite::for_talos(home)?;
+        crate::rootless::require_root("a Talos node")?;
         let binaries = |name| Program::newest(name)?.ensure(home);
         let directory = tempfile::tempdir()?;
         // A node's root is an unprivileged user of this machine.

@@ -1,7 +1,7 @@
 //! What a test needs besides the build, and its installation ahead of the test.
 //!
-//! A test also installs whatever it finds missing, so a need that the table omits costs time, not
-//! correctness.
+//! As root, a test also installs whatever it finds missing, so a need that the table omits only
+//! costs time.
 
 use std::collections::BTreeMap;
 use std::error::Error;
