@@ -7,21 +7,9 @@ use std::collections::BTreeSet;
 
 use crate::repository;
 
-/// A larger change to the product is no longer a small fix.
-const SMALL_FIX_LINES: u64 = 100;
-
-/// The build, dependencies, peers, protocols and stored formats.
-const FOUNDATIONS: [&str; 9] = [
-    ".cargo/",
-    "src/core/protoc/",
-    "src/provider/build",
-    "Cargo.lock",
-    "Cargo.toml",
-    "proto/",
-    "rust-toolchain.toml",
-    "src/core/formats/",
-    "tests/lab/programs/",
-];
+/// The build, dependencies, peers and protocols.
+const FOUNDATIONS: [&str; 6] =
+    [".cargo/", "Cargo.lock", "Cargo.toml", "proto/", "rust-toolchain.toml", "tests/lab/programs/"];
 
 /// Suites that test only `src/talos`. The suite `terragrunt` tests both products.
 const TALOS_SUITES: [&str; 3] = ["talos", "proxmox", "registr"];
@@ -32,8 +20,6 @@ pub(crate) enum Concern {
     None,
     /// The lab, or code that several suites share.
     Harness,
-    /// A few lines of the code under test.
-    SmallFix,
     /// The code under test.
     Product,
     /// The test's own module, or a file that the module reads.
@@ -43,32 +29,27 @@ pub(crate) enum Concern {
 /// The files that differ between two states of the repository.
 #[derive(Debug, Default)]
 pub(crate) struct Change {
-    /// Each path, with its added and removed lines.
-    files: Vec<(String, u64)>,
+    files: Vec<String>,
     /// The changed modules, as prefixes of test names.
     modules: BTreeSet<String>,
 }
 
 impl Change {
-    /// Reads the output of a Git command with `--numstat`. `None` if it fails. `tests` names every
-    /// test.
+    /// Reads the output of a Git command with `--name-only`. `None` if it fails. `tests` names
+    /// every test.
     pub(crate) fn from_git(arguments: &[&str], tests: &[&str]) -> Option<Self> {
-        let numstat = repository::git(&[arguments, &["--numstat", "--no-renames"]].concat())?;
+        let paths = repository::git(&[arguments, &["--name-only", "--no-renames"]].concat())?;
         let readers = |name: &str| {
             repository::git(&["grep", "-lF", "-e", name, "--", "tests/*.rs"]).unwrap_or_default()
         };
-        Some(Self::parse(&numstat, tests, &readers))
+        Some(Self::parse(&paths, tests, &readers))
     }
 
     /// `readers` lists the sources of tests that mention a name, one on each line.
-    pub(crate) fn parse(numstat: &str, tests: &[&str], readers: &dyn Fn(&str) -> String) -> Self {
+    pub(crate) fn parse(paths: &str, tests: &[&str], readers: &dyn Fn(&str) -> String) -> Self {
         let mut change = Self::default();
-        for line in numstat.lines() {
-            let [added, removed, path] = line.split('\t').collect::<Vec<_>>()[..] else {
-                continue;
-            };
-            let lines = [added, removed].into_iter().filter_map(|count| count.parse::<u64>().ok());
-            change.files.push((path.to_owned(), lines.sum()));
+        for path in paths.lines().filter(|path| !path.is_empty()) {
+            change.files.push(path.to_owned());
             let sources = match path.split('/').collect::<Vec<_>>()[..] {
                 ["terragrunt-examples", ..] => "tests/terragrunt/main.rs".to_owned(),
                 ["examples", name, ..] | ["docs", .., name] | [name @ "README.md"] => readers(name),
@@ -97,21 +78,14 @@ impl Change {
         }
         let is_talos = TALOS_SUITES.iter().any(|suite| test.starts_with(suite));
         let is_both = test.starts_with("terragrunt::");
-        let (mut concern, mut product_lines) = (Concern::None, 0);
-        for (path, lines) in &self.files {
+        let mut concern = Concern::None;
+        for path in &self.files {
             let of_file = match path.split('/').collect::<Vec<_>>()[..] {
                 _ if FOUNDATIONS.iter().any(|start| path.starts_with(start)) => Concern::Product,
                 ["src", "talos", ..] if is_talos || is_both => Concern::Product,
                 ["src", "talos", ..] => Concern::None,
                 ["src", "etcd", ..] if is_talos => Concern::None,
-                ["src", ..] => {
-                    product_lines += lines;
-                    if product_lines > SMALL_FIX_LINES {
-                        Concern::Product
-                    } else {
-                        Concern::SmallFix
-                    }
-                }
+                ["src", ..] => Concern::Product,
                 [
                     "tests",
                     "cloud" | "fixtures" | "lab" | "proxmox" | "registries" | "support",
@@ -140,7 +114,7 @@ fn module(path: &str, tests: &[&str]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::Concern::{Harness, None, Product, SmallFix, Test};
+    use super::Concern::{Harness, None, Product, Test};
     use super::*;
 
     const TESTS: [&str; 5] = [
@@ -153,8 +127,7 @@ mod tests {
 
     #[test]
     fn the_integration_tests_of_a_crate_belong_to_its_suites() {
-        let change =
-            Change::parse("1\t1\tsrc/node/tests/real/deltas/mod.rs", &TESTS, &|_| String::new());
+        let change = Change::parse("src/node/tests/real/deltas/mod.rs", &TESTS, &|_| String::new());
         assert_eq!(change.concern("node/real::deltas::soak::a"), Test);
     }
 
@@ -164,24 +137,20 @@ mod tests {
             if name == "ssh.md" { "tests/acceptance/soak/guides.rs\n" } else { "" }.to_owned()
         };
         for (files, expected) in [
-            ("9 9 CHANGELOG.md,900 0 docs/performance.md", [None; 5]),
-            ("1 1 docs/guides/ssh.md", [None, Test, None, None, None]),
-            ("1 1 terragrunt-examples/live/root.hcl", [None, None, None, Test, None]),
-            ("1 1 tests/acceptance/backups.rs", [Test, None, None, None, None]),
-            ("1 1 tests/acceptance/backups/keys.sh", [Test, None, None, None, None]),
-            ("1 1 tests/talos/scene.rs", [None, None, Test, None, None]),
-            ("1 1 tests/lab/hosts/main.rs", [Harness, Harness, Harness, Harness, Test]),
-            ("1 1 src/talos/planner/plan.rs", [None, None, Product, Product, None]),
-            ("50 50 src/etcd/planner/lib.rs", [SmallFix, SmallFix, None, SmallFix, SmallFix]),
-            (
-                "50 50 src/etcd/a.rs,1 0 src/node/b.rs",
-                [Product, Product, SmallFix, Product, Product],
-            ),
-            ("1 0 src/core/formats/backup.rs", [Product; 5]),
-            ("1 0 Cargo.lock", [Product; 5]),
+            ("CHANGELOG.md,docs/performance.md", [None; 5]),
+            ("docs/guides/ssh.md", [None, Test, None, None, None]),
+            ("terragrunt-examples/live/root.hcl", [None, None, None, Test, None]),
+            ("tests/acceptance/backups.rs", [Test, None, None, None, None]),
+            ("tests/acceptance/backups/keys.sh", [Test, None, None, None, None]),
+            ("tests/talos/scene.rs", [None, None, Test, None, None]),
+            ("tests/lab/hosts/main.rs", [Harness, Harness, Harness, Harness, Test]),
+            ("src/talos/planner/plan.rs", [None, None, Product, Product, None]),
+            ("src/etcd/planner/lib.rs", [Product, Product, None, Product, Product]),
+            ("src/etcd/a.rs,src/node/b.rs", [Product; 5]),
+            ("src/core/formats/backup.rs", [Product; 5]),
+            ("Cargo.lock", [Product; 5]),
         ] {
-            let change =
-                Change::parse(&files.replace(' ', "\t").replace(',', "\n"), &TESTS, &readers);
+            let change = Change::parse(&files.replace(',', "\n"), &TESTS, &readers);
             assert_eq!(TESTS.map(|test| change.concern(test)), expected, "{files}");
         }
     }

@@ -111,15 +111,7 @@ impl Verdicts {
             _ => {}
         }
         let change = &self.changes[&latest.commit];
-        let is_outdated = (is_first_tier && !change.is_empty())
-            || match change.concern(test) {
-                Concern::None | Concern::Harness => false,
-                Concern::SmallFix => {
-                    test.starts_with("simulation::") || self.module_has_failed(test, &latest.commit)
-                }
-                Concern::Product | Concern::Test => true,
-            };
-        if is_outdated {
+        if (is_first_tier && !change.is_empty()) || change.concern(test) >= Concern::Product {
             return Status::Outdated(latest.commit.clone());
         }
         let incident =
@@ -141,17 +133,6 @@ impl Verdicts {
         }
     }
 
-    /// Whether a test of the same module failed on `commit` or after it, so that the fix since then
-    /// was probably for this module.
-    fn module_has_failed(&self, test: &str, commit: &str) -> bool {
-        let module = |name: &str| name.rsplit_once("::").map(|(module, _)| module.to_owned());
-        let siblings = self.entries.iter().filter(|(name, _)| module(name) == module(test));
-        let entries: Vec<&Entry> = siblings.flat_map(|(_, entries)| entries).collect();
-        let since =
-            entries.iter().filter(|entry| entry.commit == commit).map(|entry| entry.at_ms).min();
-        entries.iter().any(|entry| entry.mark == Mark::Failed && Some(entry.at_ms) >= since)
-    }
-
     pub(super) fn has_failed(&self, test: &str) -> bool {
         self.entries.get(test).into_iter().flatten().any(|entry| entry.mark == Mark::Failed)
     }
@@ -163,16 +144,14 @@ mod tests {
 
     const TEST: &str = "acceptance::soak::m::t";
 
-    /// `new` is the current commit, and `file` has changed in one line since `old`.
+    /// `new` is the current commit, and `file` has changed since `old`.
     fn status(test: &str, is_first_tier: bool, file: &str, marks: &str) -> Status {
         let change = |from: &str, to: &str| {
-            let numstat = if from == to { String::new() } else { format!("1\t0\t{file}") };
-            Change::parse(&numstat, &[test], &|_| String::new())
+            Change::parse(if from == to { "" } else { file }, &[test], &|_| String::new())
         };
         let entry = |(at_ms, words): (usize, &str)| {
             let words: Vec<&str> = words.split(' ').collect();
-            let name = words.get(2).unwrap_or(&test);
-            Entry::parse(&format!("{at_ms}\t{}\t{}\t{name}\tcause", words.first()?, words.get(1)?))
+            Entry::parse(&format!("{at_ms}\t{}\t{}\t{test}\tcause", words.first()?, words.get(1)?))
         };
         let entries = marks.split(',').enumerate().filter_map(entry).collect();
         let changes = ["old", "new"].map(|commit| (commit.to_owned(), change(commit, "new")));
@@ -189,7 +168,7 @@ mod tests {
         for (file, expected) in [
             ("docs/index.md", passed("old")),
             ("src/talos/planner/lib.rs", passed("old")),
-            ("src/etcd/planner/lib.rs", passed("old")),
+            ("src/etcd/planner/lib.rs", outdated.clone()),
             ("tests/acceptance/soak/m.rs", outdated.clone()),
             ("Cargo.lock", outdated.clone()),
         ] {
@@ -197,20 +176,6 @@ mod tests {
         }
         assert_eq!(status("documents::t", true, "docs/index.md", "old passed"), outdated);
         assert_eq!(status(TEST, false, "Cargo.lock", "other-branch passed"), Status::NotRun);
-    }
-
-    #[test]
-    fn a_small_fix_invalidates_the_simulation_and_the_module_that_failed() {
-        let (fix, outdated) = ("src/etcd/planner/lib.rs", Status::Outdated("old".to_owned()));
-        assert_eq!(status("simulation::soak::t", false, fix, "old passed"), outdated);
-        assert_eq!(
-            status(TEST, false, fix, "old failed acceptance::soak::m::u,old passed"),
-            outdated
-        );
-        assert_eq!(
-            status(TEST, false, fix, "old passed,old failed acceptance::soak::n::u"),
-            passed("old")
-        );
     }
 
     #[test]
