@@ -92,7 +92,7 @@ impl Action {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Builds everything, creates a cluster on three hosts and prints its health.
+    /// Builds everything, creates a cluster on three hosts, and repairs a manual edit.
     Demo {
         /// Destroy the cluster, the hosts and the demo's directory instead.
         #[arg(long)]

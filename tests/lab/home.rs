@@ -132,6 +132,11 @@ impl Home {
         self.labs().join(DEFAULT_LAB).join("tofu")
     }
 
+    /// The full output of the last demo.
+    pub fn demo_log(&self) -> PathBuf {
+        self.root.join("demo.log")
+    }
+
     /// Takes the lock `name`, and waits while it is held.
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         let path = self.root.join("locks").join(name);

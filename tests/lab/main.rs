@@ -67,8 +67,11 @@ fn run(action: Action) -> Outcome {
         preflight::require_hosts(&home)?;
     }
     match action {
-        Action::Demo { destroy: true } => done(demo::destroy(&home)),
-        Action::Demo { destroy: false } => show_demo(&home),
+        Action::Demo { destroy } => {
+            let result = if destroy { demo::destroy(&home) } else { demo::create(&home) };
+            progress::show(&format!("\nThe full log is in {}", home.demo_log().display()));
+            done(result)
+        }
         Action::Bench { runs, quick, parts } => {
             let mut all = bench::Part::value_variants().to_vec();
             all.retain(|part| *part != bench::Part::Sizes);
@@ -167,26 +170,6 @@ fn down(home: &Home, lab: &str, all: bool) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-fn show_demo(home: &Home) -> Outcome {
-    let demo = demo::create(home)?;
-    for table in &demo.tables {
-        say!("\n{table}");
-    }
-    say!("\nHosts");
-    status::print_hosts(&demo.lab);
-    say!("\nTimes");
-    for (what, time) in &demo.times {
-        say!("  {what:<36} {:>7.1} s", time.as_secs_f64());
-    }
-    say!("\nLook around");
-    say!("  cargo lab ssh 1                               a shell on the first host");
-    say!("  cargo lab root 2 journalctl -u 'etcd-demo-*'  the log of a member");
-    say!("  cargo lab power-off 3; cargo lab boot 3       a power failure and its end");
-    say!("  cargo lab {} -chdir={} plan", demo.cli.name(), demo.directory.display());
-    say!("Remove it all\n  cargo lab demo --destroy");
-    Ok(ExitCode::SUCCESS)
-}
-
 /// Replaces this process with the CLI, in the current directory.
 fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     // `init` may download, and reaches no host.
@@ -197,7 +180,7 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
             return Err(reason.into());
         }
     }
-    let provider = Provider::ensure(home)?;
+    let provider = Provider::prebuilt_or(home, Provider::ensure)?;
     let directory = std::env::current_dir()?;
     let changed = arguments.iter().find_map(|argument| argument.strip_prefix("-chdir="));
     let module = changed.map_or_else(|| directory.clone(), |inner| directory.join(inner));

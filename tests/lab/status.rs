@@ -72,11 +72,6 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints a lab's hosts, one per line.
-pub(crate) fn print_hosts(lab: &Lab) {
-    show(&lab.hosts().iter().map(host_status).collect::<Vec<_>>());
-}
-
 fn show(hosts: &[HostStatus]) {
     for host in hosts {
         crate::say!(

@@ -133,11 +133,11 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     let home = &if is_quick { home.clone() } else { home.for_benchmarks() };
     let archives = archive::ensure(home)?;
     let provider = if is_quick {
-        Provider::ensure(home)?
+        Provider::prebuilt_or(home, Provider::ensure)?
     } else {
         // Figures are comparable only with the pinned version.
         program::Program::newest("tofu")?.ensure(home)?;
-        Provider::released(home)?
+        Provider::prebuilt_or(home, Provider::released)?
     };
     let mut figures = Figures::default();
     for number in 1..=runs {

@@ -26,6 +26,8 @@ use crate::runner::workspace;
 const HELPER_VARIABLE: &str = "ETCD_NODE_PATH";
 /// Environment variable that names the installed provider for tests.
 const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";
+/// Names a provider that replaces the lab's own build, except in tests.
+const PREBUILT_VARIABLE: &str = "ETCD_LAB_PROVIDER";
 /// Of the file beside the helper that holds its SHA-256.
 const CHECKSUM_EXTENSION: &str = "sha256";
 /// The CLI configuration file in a mirror.
@@ -75,8 +77,17 @@ impl Provider {
         Self::install(home, &built, &helper)
     }
 
-    /// The same with a helper for every architecture. It installs the cross toolchain, and the
-    /// first build takes minutes.
+    /// The provider that the user has named, whose `helper` is empty, or else that of `build`.
+    pub fn prebuilt_or(
+        home: &Home,
+        build: fn(&Home) -> Result<Self, Error>,
+    ) -> Result<Self, Error> {
+        let path = std::env::var_os(PREBUILT_VARIABLE).filter(|path| !path.is_empty());
+        path.map_or_else(|| build(home), |path| install(home, Path::new(&path)))
+    }
+
+    /// [`Self::ensure`] with a helper for every architecture. It installs the cross toolchain, and
+    /// the first build takes minutes.
     pub fn with_all_helpers(home: &Home) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
         // Cargo would mistake the sources of another checkout for unchanged ones.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::OnceLock;
 
 use serde::Deserialize;
@@ -429,14 +429,13 @@ fn compile(
     diagnostics: &mut BTreeSet<String>,
 ) -> Result<Vec<Artifact>, Error> {
     let what = what.to_owned();
-    // Cargo's progress goes to the terminal.
-    cargo.stderr(Stdio::inherit());
+    cargo.stderr(progress::output());
     let output = command::with_progress(&format!("compiling: {what}"), || cargo.output());
     let output = output.map_err(|source| Error::Start { what: what.clone(), source })?;
     let lines = String::from_utf8_lossy(&output.stdout);
     for Message { message } in lines.lines().filter_map(|line| serde_json::from_str(line).ok()) {
         if diagnostics.insert(message.rendered.clone()) {
-            progress::pass_on(&message.rendered);
+            progress::show(&message.rendered);
         }
     }
     if !output.status.success() {

@@ -177,7 +177,7 @@ pub(crate) fn run_together(
     let is_complete = finished.len() == tests.len()
         && (status.is_some_and(|status| status.success()) || has_failure);
     if has_failure || !is_complete {
-        progress::pass_on(&text);
+        progress::show(&text);
     }
     if !is_complete {
         return Err(failure(argv, status));

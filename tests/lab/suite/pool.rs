@@ -153,7 +153,7 @@ impl Pool<'_> {
         };
         progress::log(&format!("{label} {} ({:.1} s)", finished.name, finished.time.as_secs_f64()));
         if finished.verdict == Verdict::Failed && !streams {
-            progress::pass_on(&printed);
+            progress::show(&printed);
         }
         record(std::slice::from_ref(&finished), self.selection)?;
         Ok((finished, booted_hosts && status.is_some()))
