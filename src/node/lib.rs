@@ -12,6 +12,7 @@
 #![cfg(any(target_os = "linux", not(test)))]
 
 mod backup;
+mod cli;
 mod client;
 mod clock;
 pub mod delta;
@@ -49,14 +50,4 @@ pub mod proto {
     include!("gen/node.rs");
 }
 
-pub use backup::{rehearse, run as backup, save_delta};
-pub use etcd::defragment::run as defragment;
-pub use etcd::drain::{drain, hold as hold_drain, resume};
-pub use etcd::stop::run as stop;
-pub use files::record::VERSION_LINE;
-pub use pki::ca::issue;
-pub use pki::renew::run as renew;
-pub use proxy::run as proxy;
-pub use remove::leave;
-pub use server::serve;
-pub use status::status;
+pub use cli::main;

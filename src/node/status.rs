@@ -19,7 +19,7 @@ use crate::{
 
 /// Describes everything that is managed here, without secrets. Must be called from a blocking
 /// thread.
-pub fn status() -> Result<String, String> {
+pub(crate) fn status() -> Result<String, String> {
     text(&Root::host()).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
 

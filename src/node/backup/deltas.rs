@@ -40,7 +40,7 @@ const LIMIT: Duration = Duration::from_mins(10);
 
 /// Saves the changes since the last delta of the schedule `name`, unless another host has saved
 /// them in this interval and `is_forced` is false.
-pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
+pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;

@@ -25,10 +25,10 @@ mod standing;
 mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};
-pub use deltas::run as save_delta;
+pub(crate) use deltas::run as save_delta;
 pub(crate) use on_demand::{list, run_now};
 pub(crate) use run::once;
-pub use run::{rehearse, run};
+pub(crate) use run::{rehearse, run};
 pub(crate) use send::{Stream, send};
 pub(crate) use snapshot::read;
 pub(crate) use source::find;

@@ -39,7 +39,7 @@ const WAL_RESERVE_BYTES: u64 = 384 << 20;
 
 /// Takes a backup for the schedule `name` if this host is elected, or unconditionally if
 /// `is_forced`.
-pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
+pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;
@@ -153,7 +153,7 @@ async fn rehearse_if_due(
 }
 
 /// Runs a restore test of the newest backup of the schedule `name`.
-pub async fn rehearse(name: &str) -> Result<String, String> {
+pub(crate) async fn rehearse(name: &str) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
     let (job, secrets) = job::load(&root, &name).map_err(|failed| failed.with_hint())?;

@@ -24,7 +24,7 @@ const TIMEOUT_MS: u32 = 10 * 60 * 1000;
 
 /// Defragments the member with the configuration file `configuration`, if needed. A postponement is
 /// not an error.
-pub async fn run(configuration: &str) -> Result<String, String> {
+pub(crate) async fn run(configuration: &str) -> Result<String, String> {
     let root = Root::host();
     let placed = local::read(&root, configuration)?;
     let result = attempt(&root, &placed).await;

@@ -20,7 +20,7 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Stops the member with this configuration file. Whenever that is not known to be safe, systemd
 /// stops it afterwards.
-pub async fn run(configuration: &str) -> Result<String, String> {
+pub(crate) async fn run(configuration: &str) -> Result<String, String> {
     // systemd also runs this command after the member has exited by itself.
     let Some(pid) = std::env::var("MAINPID").ok().and_then(|pid| pid.parse().ok()) else {
         return Ok(String::new());

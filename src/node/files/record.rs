@@ -74,7 +74,7 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The output of `etcd-node --version`. Other helper versions parse the second word, and the
 /// provider's build script searches the binary for the source digest.
-pub const VERSION_LINE: &str =
+pub(crate) const VERSION_LINE: &str =
     concat!("etcd-node ", env!("CARGO_PKG_VERSION"), " (", env!("ETCD_NODE_SOURCES"), ")\n");
 
 #[cfg(test)]

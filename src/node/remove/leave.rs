@@ -22,7 +22,7 @@ const OPERATOR: &str = "etcd-node leave on this host";
 /// a summary. Must be called from a blocking thread.
 ///
 /// Fails if there is no such resource, an apply holds its lock, or something cannot be removed.
-pub fn leave(owner: &str, id: &str) -> Result<String, String> {
+pub(crate) fn leave(owner: &str, id: &str) -> Result<String, String> {
     leave_at(&Root::host(), owner, id).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
 

@@ -29,7 +29,7 @@ use crate::{
 };
 
 pub(crate) use data::set_aside;
-pub use leave::leave;
+pub(crate) use leave::leave;
 
 /// A member's `TimeoutStopSec` is 90 s.
 const STOP_TIMEOUT: Duration = Duration::from_mins(2);

@@ -11,6 +11,6 @@ mod stdio;
 mod summary;
 mod upload;
 
-pub use serve::serve;
+pub(crate) use serve::serve;
 #[cfg(test)]
 pub(crate) use service::Service;

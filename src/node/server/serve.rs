@@ -31,7 +31,7 @@ const PING_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Prints a ready line with `nonce` and serves until the input ends. Then completes the running
 /// calls and releases all locks.
-pub async fn serve(nonce: &str) -> io::Result<()> {
+pub(crate) async fn serve(nonce: &str) -> io::Result<()> {
     let plain = !nonce.is_empty()
         && nonce.len() <= 128
         && nonce.chars().all(|character| character.is_ascii_graphic());

@@ -45,7 +45,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(10);
 const HEALTH_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Stops all members on this host, if their clusters can spare them. Retries for `wait`.
-pub async fn drain(wait: Option<Duration>) -> Result<String, String> {
+pub(crate) async fn drain(wait: Option<Duration>) -> Result<String, String> {
     let (root, started) = (Root::host(), Instant::now());
     let mut reported = String::new();
     loop {
@@ -123,7 +123,7 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
 }
 
 /// The command of the transient unit. After a successful attempt, it never returns.
-pub async fn hold() -> Result<String, String> {
+pub(crate) async fn hold() -> Result<String, String> {
     let socket = env::var("NOTIFY_SOCKET").map_err(|_| "only `drain` may run this command")?;
     let root = Root::host();
     let attempted = attempt::run(&root).await;
@@ -140,7 +140,7 @@ pub async fn hold() -> Result<String, String> {
 }
 
 /// Ends a drain, and waits until all members on this host are healthy.
-pub async fn resume(wait: Option<Duration>) -> Result<String, String> {
+pub(crate) async fn resume(wait: Option<Duration>) -> Result<String, String> {
     let root = Root::host();
     let at = root.clone();
     let members =

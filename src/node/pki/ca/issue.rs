@@ -27,7 +27,7 @@ const MAX_CSR_BYTES: u64 = 16 * 1024;
 
 /// Signs the public key of the CSR on standard input. Returns the certificate, intermediate and
 /// root in PEM.
-pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
+pub(crate) fn run(cluster: &str, ca: &str) -> Result<String, String> {
     let name = |text| Name::parse(text).map_err(|error| error.to_string());
     let (cluster, ca) = (name(cluster)?, name(ca)?);
     let mut csr_pem = String::new();

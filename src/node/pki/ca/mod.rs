@@ -23,7 +23,7 @@ pub(crate) use configuration::Configuration;
 pub(crate) use consumers::{Register, forget, reregister};
 pub(crate) use external::{encrypted_key, root as external_root};
 pub(crate) use initialise::initialise;
-pub use issue::run as issue;
+pub(crate) use issue::run as issue;
 pub(crate) use key_pair::missing_files;
 pub(crate) use permissions::{exposed, unreadable};
 pub(crate) use previous::{fact as previous_fact, retire as retire_previous};

@@ -105,7 +105,7 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
 
 /// The timer's entry point: runs [`renew`] and writes the result to the audit log. If no renewal is
 /// due, runs a dry run instead. Every run rewrites the [`metrics`].
-pub async fn run(
+pub(crate) async fn run(
     certificate: &str,
     key: &str,
     issuer: &str,
