@@ -137,7 +137,8 @@ fn refuse(
         Relation::Earlier => (
             "A superseded cluster",
             "It lacks every write since the recovery that replaced it.",
-            "Copy any data that you need from it. Then",
+            "See \"Move back after a recovery\" in the guide \"Disaster recovery\". Copy any data \
+             that you need from that cluster. Then",
         ),
         Relation::Later => (
             "A later recovery of cluster",
