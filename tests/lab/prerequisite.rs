@@ -44,8 +44,12 @@ const TALOS: [Prerequisite; 3] = [("busybox", "busybox"), ("jq", "jq"), ("runc",
 const SCRIPTS: [Prerequisite; 1] = [("shellcheck", "shellcheck")];
 /// Packages for the tests that need no host, some of which start their own SSH server. The base
 /// root has them, so they are not installed on this machine.
-const TESTS: [Prerequisite; 3] =
-    [("curl", "curl"), ("ssh-keygen", "openssh-client"), ("sshd", "openssh-server")];
+const TESTS: [Prerequisite; 4] = [
+    ("curl", "curl"),
+    ("ssh", "openssh-client"),
+    ("ssh-keygen", "openssh-client"),
+    ("sshd", "openssh-server"),
+];
 
 /// The machine does not meet the lab's prerequisites, or installing them failed.
 #[derive(Debug, thiserror::Error)]

@@ -126,6 +126,7 @@ fn repairs_a_changed_mode() {
 }
 
 #[test]
+#[ignore = "needs root; runs in `cargo lab test`"]
 fn a_preexisting_shared_directory_becomes_root_owned_and_traversable() {
     let host = TestHost::new();
     let path = host.root().at("/etc/etcd");

@@ -470,6 +470,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root; runs in `cargo lab test`"]
     fn chown_is_recursive_and_skips_hard_links() {
         let (_home, data) = sample_tree();
         let wal = data.join("member/wal");

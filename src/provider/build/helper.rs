@@ -55,26 +55,17 @@ pub(crate) fn build(
         check_toolchain(target, out)?;
     }
     let directory = out.join("helper");
-    let cargo = |package: &str| -> Result<Command, env::VarError> {
+    let host = env::var("HOST")?;
+    let mut helpers = Vec::new();
+    for target in targets {
         let mut cargo = Command::new(env::var("CARGO")?);
-        cargo.current_dir(workspace).args(["build", "--locked", "--package", package]);
+        cargo.args(["build", "--locked", "--release", "--package", "node", "--target", target]);
+        cargo.current_dir(workspace).env("PROTOC", workspace.join(".cargo/protoc.sh"));
         // The outer cargo holds the locks of its own directories.
         cargo.env("CARGO_TARGET_DIR", &directory).env("CARGO_BUILD_BUILD_DIR", &directory);
         // Flags such as `-C target-cpu=native` suit this machine, not the hosts.
-        cargo
-            .env("CARGO_ENCODED_RUSTFLAGS", "")
-            .env_remove("CFLAGS")
-            .env_remove("RUSTC_WORKSPACE_WRAPPER");
-        Ok(cargo)
-    };
-    let host = env::var("HOST")?;
-    run(cargo("protoc")?.args(["--target", &host]))?;
-    let protoc = directory.join(&host).join("debug/etcd-protoc");
-    let mut helpers = Vec::new();
-    for target in targets {
-        let mut cargo = cargo("node")?;
-        cargo.args(["--release", "--target", target]);
-        cargo.env("CARGO_ENCODED_RUSTFLAGS", STATIC).env("PROTOC", &protoc);
+        cargo.env("CARGO_ENCODED_RUSTFLAGS", STATIC);
+        cargo.env_remove("CFLAGS").env_remove("RUSTC_WORKSPACE_WRAPPER");
         if let Some(linker) = linker(target)? {
             cargo.env(linker_variable(target), linker);
         }

@@ -182,6 +182,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs curl; runs in `cargo lab test`"]
     fn extracts_the_binaries_of_a_verified_archive() {
         let binary = fetch("tofu", &["README.md", "tofu"], true).expect("a download");
         assert_eq!(binary, b"tofu");
@@ -190,6 +191,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs curl; runs in `cargo lab test`"]
     fn rejects_an_archive_that_is_not_the_published_one() {
         let tampered = fetch("tofu", &["tofu"], false);
         assert!(matches!(tampered, Err(Error::Checksum { .. })), "{tampered:?}");

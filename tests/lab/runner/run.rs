@@ -196,8 +196,8 @@ impl Run<'_> {
 
     fn format(&self) -> Result<(), Error> {
         // Most scripts are fragments without a shebang, so the dialect is given.
-        const SCRIPT: &str = "find .ci .github src tests examples terragrunt-examples -type f \\( \
-                              -name '*.sh' -o -path .ci/run \\) -not -path '*/.terra*' -exec \
+        const SCRIPT: &str = "find .cargo .ci .github src tests examples terragrunt-examples -type \
+                              f \\( -name '*.sh' -o -path .ci/run \\) -not -path '*/.terra*' -exec \
                               shellcheck --external-sources --shell=bash --severity=warning {} +";
         let mut format = workspace::cargo()?;
         format.args(["fmt", "--all", "--check", "--", "-l"]);

@@ -117,7 +117,8 @@ pub(crate) fn cargo() -> Result<Command, Error> {
     Ok(cargo)
 }
 
-/// Builds the replacement for `protoc`, once in each process.
+/// Builds the replacement for `protoc`, once in each process. `.cargo/protoc.sh` would compile its
+/// dependencies a second time.
 fn protoc() -> Result<&'static Path, Error> {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     if let Some(path) = BUILT.get() {

@@ -171,12 +171,14 @@ mod tests {
     const BUDGETS: [(Tier, u64); 2] = [(Tier::First, 1500), (Tier::Gate, 7200)];
 
     /// What the first tier may install. Building any other peer from source takes minutes.
-    const FIRST_NEEDS: [&str; 13] = [
+    const FIRST_NEEDS: [&str; 15] = [
         "age",
         "bookworm",
+        "curl",
         "etcd",
         "gpg",
         "root",
+        "ssh",
         "sshd",
         "step",
         "step-ca",

@@ -31,6 +31,7 @@ fn through(sshd: &Sshd, proxy: &Proxy) -> SshTarget {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_response_beyond_the_limit_is_refused_with_its_cause() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
@@ -50,6 +51,7 @@ async fn a_response_beyond_the_limit_is_refused_with_its_cause() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_failure_is_typed_and_has_a_hint() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
@@ -72,6 +74,7 @@ async fn a_failure_is_typed_and_has_a_hint() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_call_to_an_unresponsive_helper_times_out() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
@@ -85,6 +88,7 @@ async fn a_call_to_an_unresponsive_helper_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn an_archive_arrives_whole() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
@@ -97,6 +101,7 @@ async fn an_archive_arrives_whole() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn an_unreadable_archive_is_not_installed() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
@@ -122,6 +127,7 @@ impl tokio::io::AsyncRead for Broken {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn reconnects_after_a_connection_is_lost_during_a_call() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
@@ -137,6 +143,7 @@ async fn reconnects_after_a_connection_is_lost_during_a_call() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_connection_that_stalls_during_a_call_times_out() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
@@ -150,6 +157,7 @@ async fn a_connection_that_stalls_during_a_call_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn detects_a_dead_idle_connection_on_next_use() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;

@@ -24,6 +24,7 @@ async fn rejection(sshd: &Sshd, target: &SshTarget) -> HostKeyError {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn pins_the_key_only_after_a_successful_login() {
     let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
     let target = trusting(&sshd, &first_use, String::new());
@@ -37,6 +38,7 @@ async fn pins_the_key_only_after_a_successful_login() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn enforces_a_pinned_key_of_any_type() {
     let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
     first_use.pin(sshd.host_key("ecdsa").parse().expect("a key"));
@@ -54,6 +56,7 @@ async fn enforces_a_pinned_key_of_any_type() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_later_pin_rejects_the_pooled_connection() {
     let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
     let (target, connections) = (trusting(&sshd, &first_use, String::new()), pool(&sshd));
@@ -68,6 +71,7 @@ async fn a_later_pin_rejects_the_pooled_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn rejects_a_key_that_known_hosts_contradict_or_revoke() {
     let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
     let other = keygen("ed25519", &sshd.path().join("other"), "");
@@ -80,6 +84,7 @@ async fn rejects_a_key_that_known_hosts_contradict_or_revoke() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn looks_up_an_alias_without_the_port() {
     let sshd = Sshd::start().await;
     let target = target_with(&sshd, |profile| {

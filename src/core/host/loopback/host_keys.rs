@@ -26,6 +26,7 @@ async fn refused(sshd: &Sshd, target: &SshTarget) -> Arc<HostKeyError> {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn the_hint_names_a_known_hosts_file_that_cannot_be_read() {
     let sshd = Sshd::start().await;
     let directory = sshd.path().join("directory");
@@ -39,6 +40,7 @@ async fn the_hint_names_a_known_hosts_file_that_cannot_be_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn rejects_an_unknown_key_and_prints_its_known_hosts_line() {
     let sshd = Sshd::start().await;
     let target = target_with(&sshd, |profile| {
@@ -56,6 +58,7 @@ async fn rejects_an_unknown_key_and_prints_its_known_hosts_line() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn any_one_known_type_of_key_is_enough() {
     let sshd = Sshd::start().await;
     for kind in KINDS {
@@ -68,6 +71,7 @@ async fn any_one_known_type_of_key_is_enough() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_changed_key_is_refused_with_its_line() {
     let sshd = Sshd::start().await;
     let other = keygen("ed25519", &sshd.path().join("other"), "");
@@ -79,6 +83,7 @@ async fn a_changed_key_is_refused_with_its_line() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_revoked_key_is_refused_though_it_is_known() {
     let sshd = Sshd::start().await;
     let key = sshd.host_key("ed25519");
@@ -88,6 +93,7 @@ async fn a_revoked_key_is_refused_though_it_is_known() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn names_hashed_by_ssh_keygen_are_found() {
     let sshd = Sshd::start().await;
     let file = sshd.known_hosts();
@@ -98,6 +104,7 @@ async fn names_hashed_by_ssh_keygen_are_found() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_pinned_key_or_fingerprint_of_any_type_is_enough() {
     let sshd = Sshd::start().await;
     for kind in KINDS {
@@ -114,6 +121,7 @@ async fn a_pinned_key_or_fingerprint_of_any_type_is_enough() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_pin_wins_over_known_hosts() {
     let sshd = Sshd::start().await;
     let other = keygen("ed25519", &sshd.path().join("other"), "");
@@ -133,6 +141,7 @@ async fn a_pin_wins_over_known_hosts() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() {
     let sshd = Sshd::with(|path| {
         format!("HostCertificate {}", path.join("host_ed25519-cert.pub").display())
@@ -166,6 +175,7 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn reads_known_hosts_as_editors_save_them() {
     let sshd = Sshd::start().await;
     let key = sshd.host_key("ed25519");

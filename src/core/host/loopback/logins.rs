@@ -21,6 +21,7 @@ fn file(path: std::path::PathBuf) -> Identity {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn logs_in_with_each_key_type_from_a_file_or_a_value() {
     let sshd = Sshd::start().await;
     for kind in KINDS {
@@ -37,6 +38,7 @@ async fn logs_in_with_each_key_type_from_a_file_or_a_value() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_key_with_a_passphrase_needs_the_right_one() {
     let sshd = Sshd::start().await;
     let path = sshd.path().join("locked");
@@ -61,6 +63,7 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
     let sshd =
         Sshd::with(|path| format!("TrustedUserCAKeys {}", path.join("authority.pub").display()))
@@ -83,6 +86,7 @@ async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn logs_in_with_each_key_type_from_an_agent() {
     let sshd = Sshd::start().await;
     let socket = sshd.path().join("agent");
@@ -112,6 +116,7 @@ async fn logs_in_with_each_key_type_from_an_agent() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_rejected_login_lists_its_attempts_without_secrets() {
     let sshd = Sshd::with(|_| "PasswordAuthentication yes".to_owned()).await;
     let unauthorized = sshd.path().join("unauthorized");
@@ -152,6 +157,7 @@ fn bastion(sshd: &Sshd) -> Bastion {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_host_is_reached_through_two_bastions() {
     let (outer, inner, last) = (Sshd::start().await, Sshd::start().await, Sshd::start().await);
     let target = target_with(&last, |profile| {
@@ -166,6 +172,7 @@ async fn a_host_is_reached_through_two_bastions() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_failing_bastion_is_named() {
     let (hop, last) = (Sshd::start().await, Sshd::start().await);
     let through = |change: fn(&mut Bastion)| {
@@ -205,6 +212,7 @@ async fn a_failing_bastion_is_named() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn prefers_nist_curves_to_group_exchange() {
     let sshd = Sshd::with(|_| {
         "LogLevel DEBUG1\nKexAlgorithms diffie-hellman-group-exchange-sha256,ecdh-sha2-nistp256"
@@ -218,6 +226,7 @@ async fn prefers_nist_curves_to_group_exchange() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn reads_private_keys_as_editors_save_them() {
     let sshd = Sshd::start().await;
     let pem = fs::read_to_string(sshd.client_key("ed25519")).expect("a key");
@@ -236,6 +245,7 @@ async fn reads_private_keys_as_editors_save_them() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn names_an_unsupported_key_encryption_instead_of_blaming_the_passphrase() {
     let sshd = Sshd::start().await;
     let pem = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: \

@@ -1,8 +1,8 @@
 //! Tests against a real sshd on loopback, with a sample in place of the helper.
 //!
-//! Needs `sshd`, `ssh-keygen`, `ssh-agent` and `ssh-add` (openssh-server, openssh-client), and
-//! fails without them. Writes only to temporary directories. `tests/lab_hosts.rs` covers sudo,
-//! mounts and reboots.
+//! Needs `sshd`, `ssh-keygen`, `ssh-agent` and `ssh-add` (openssh-server, openssh-client), so
+//! only the lab runs them by default. Writes only to temporary directories. `tests/lab_hosts.rs`
+//! covers sudo, mounts and reboots.
 
 mod calls;
 mod first_use;

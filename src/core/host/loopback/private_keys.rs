@@ -37,6 +37,7 @@ fn mangled(pem: &str) -> [(&'static str, String); 6] {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn accepts_keys_that_ci_variables_have_mangled() {
     let sshd = Sshd::start().await;
     let pem = fs::read_to_string(sshd.client_key("ed25519")).expect("a key");
@@ -58,6 +59,7 @@ async fn accepts_keys_that_ci_variables_have_mangled() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
     let sshd = Sshd::start().await;
     // Throwaway keys, from `openssl pkey -traditional -aes256 -passout pass:invented` and its
@@ -82,6 +84,7 @@ async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn accepts_an_ecdsa_key_whose_scalar_starts_with_a_zero_byte() {
     const PUBLIC: &str = "ecdsa-sha2-nistp256 \
                           AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBE1SlQ33KvymTA9xF47Nb\
@@ -114,6 +117,7 @@ async fn accepts_an_ecdsa_key_whose_scalar_starts_with_a_zero_byte() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_key_file_selects_one_of_many_agent_keys() {
     let sshd = Sshd::start().await;
     let socket = sshd.path().join("agent");

@@ -8,6 +8,7 @@ use crate::{
 };
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn connects_through_a_proxy_command() {
     let (gate, sshd) = (Sshd::start().await, Sshd::start().await);
     let command = format!(
@@ -24,6 +25,7 @@ async fn connects_through_a_proxy_command() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn reports_how_a_proxy_command_failed() {
     let sshd = Sshd::start().await;
     for (command, expected, is_unreachable) in [

@@ -5,6 +5,7 @@ use std::{fs, net::Ipv4Addr};
 use crate::loopback::{observe, pool, sshd::Sshd, target};
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn uploads_the_helper_if_another_host_serves_different_bytes() {
     let (first, second) = (Sshd::start().await, Sshd::start().await);
     let pool = pool(&first);

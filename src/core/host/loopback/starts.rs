@@ -33,6 +33,7 @@ fn files(cache: &str) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn uploads_the_helper_once_and_stores_it_by_hash() {
     let sshd = Sshd::start().await;
     let target = target(&sshd);
@@ -49,6 +50,7 @@ async fn uploads_the_helper_once_and_stores_it_by_hash() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn concurrent_callers_share_one_connection() {
     let sshd = Sshd::start().await;
     let (pool, target) = (pool(&sshd), target(&sshd));
@@ -59,6 +61,7 @@ async fn concurrent_callers_share_one_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_banner_is_skipped_up_to_its_limit() {
     let forced = |text: &str| {
         let line = format!("ForceCommand {text}; eval \"$SSH_ORIGINAL_COMMAND\"");
@@ -72,6 +75,7 @@ async fn a_banner_is_skipped_up_to_its_limit() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn distinguishes_a_forced_command_from_a_shell() {
     let sshd = Sshd::with(|_| "ForceCommand echo only backups here".to_owned()).await;
     let (refusal, output) = refusal(&pool(&sshd), &target(&sshd)).await;
@@ -79,6 +83,7 @@ async fn distinguishes_a_forced_command_from_a_shell() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn discards_a_corrupted_upload() {
     let sshd = Sshd::start().await;
     let machine = Architecture::from_machine(std::env::consts::ARCH).expect("a known one");
@@ -93,6 +98,7 @@ async fn discards_a_corrupted_upload() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
     // It takes the nonce from the command line, and counts how often it is answered.
     let sshd = Sshd::with(|path| {
@@ -115,6 +121,7 @@ async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn never_sends_the_sudo_password_as_root() {
     // It prompts as sudo would, using the nonce from the command line, and records the answer.
     let sshd = Sshd::with(|path| {
@@ -142,6 +149,7 @@ async fn never_sends_the_sudo_password_as_root() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn names_a_missing_tool() {
     let sshd = Sshd::with(|path| {
         let bin = path.join("few");
@@ -161,6 +169,7 @@ async fn names_a_missing_tool() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn reports_a_build_without_helpers() {
     let sshd = Sshd::start().await;
     let pool = Pool::with_cache(HelperSource::default(), "tests", &sshd.cache());
@@ -173,6 +182,7 @@ async fn reports_a_build_without_helpers() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let sshd = Sshd::start().await;
     let pool = pool(&sshd);
@@ -204,6 +214,7 @@ async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
     let sshd = Sshd::start().await;
     let pool = pool(&sshd);
@@ -226,6 +237,7 @@ async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
@@ -241,6 +253,7 @@ async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn stop_cancels_pending_connections() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
@@ -258,6 +271,7 @@ async fn stop_cancels_pending_connections() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_symlinked_cache_keeps_the_helper_that_timers_use() {
     let sshd = Sshd::start().await;
     let target_directory = sshd.path().join("var-opt");
@@ -279,6 +293,7 @@ async fn a_symlinked_cache_keeps_the_helper_that_timers_use() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
 async fn a_cloud_image_that_disables_the_login_names_the_right_user() {
     // The command that cloud-init binds to root's key (`DISABLE_USER_OPTS` in
     // cloudinit/ssh_util.py).

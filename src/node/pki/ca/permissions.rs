@@ -170,6 +170,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root; runs in `cargo lab test`"]
     fn detects_and_repairs_exposed_files() {
         let host = host();
         let found = || exposed(host.root(), PLACE);

@@ -305,6 +305,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root; runs in `cargo lab test`"]
     fn preserves_replaced_files_for_root() {
         let (from, to) = (active(), bare());
         copy_ca(&from, &to, "").expect("the first copy");

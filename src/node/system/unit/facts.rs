@@ -197,6 +197,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root; runs in `cargo lab test`"]
     fn only_root_owned_binaries_are_hashed() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("program");

@@ -36,6 +36,7 @@ fn first_key(target: &SshTarget) -> String {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn node_overrides_block_and_block_overrides_openssh_config() {
     let config =
         b"Host db\n HostName %h.example\n User ops\n Port 2200\n IdentityFile /keys/%r@%h\n \
@@ -62,6 +63,7 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
     let config =
         b"Host db\n ProxyJump middle,b@[fd00::1]:2222\nHost middle\n User m\n ProxyJump outer\n\
@@ -77,6 +79,7 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn reports_a_bad_openssh_config() {
     let error = |config: &[u8], host| {
         target(config, &Connection::default(), &node(host)).expect_err("an error").cause
@@ -89,6 +92,7 @@ fn reports_a_bad_openssh_config() {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn reads_an_openssh_config_as_editors_save_it() {
     let text = "\u{feff}Host web\r\n User www\r\nHost db\r\n User ops\r\n";
     for bytes in [
@@ -102,6 +106,7 @@ fn reads_an_openssh_config_as_editors_save_it() {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn identities_only_restricts_the_agent_to_selected_keys() {
     let config =
         b"IdentityFile /keys/shop.pub\nIdentityAgent /agent\nHost db\n IdentitiesOnly yes\n";
@@ -143,6 +148,7 @@ fn environment_fills_only_what_the_block_omits() {
 }
 
 #[test]
+#[ignore = "needs ssh; runs in `cargo lab test`"]
 fn exported_settings_reach_the_address_as_the_alias_was_reached() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let path = Attr::Known(file.path().display().to_string());
