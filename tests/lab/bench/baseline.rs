@@ -1,11 +1,11 @@
 //! What nothing on the same machine can go below.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Error, timed};
+use super::{Error, place, timed};
 use crate::command::{self, command};
 use crate::containers::{host::Host, lab::Lab};
 use crate::home::{self, Home};
@@ -25,6 +25,29 @@ fn etcd() -> Result<Program, Error> {
     Ok(programs.swap_remove(index.unwrap_or_default()))
 }
 
+/// The archives of etcd, step and step-ca.
+fn release_archives(archives: &Path) -> Result<[PathBuf; 3], Error> {
+    Ok([etcd()?, Program::newest("step")?, Program::newest("step-ca")?].map(|program| {
+        let release = archives.join(&program.name).join(format!("v{}", program.version));
+        release.join(archive_name(&program.name, &program.version, program.architecture))
+    }))
+}
+
+/// Seconds in which a shell script creates a CA and a cluster on new hosts.
+pub(super) fn creation(home: &Home, members: usize, archives: &Path) -> Result<f64, Error> {
+    let (what, lab) = ("a creation by a shell script", place::lab(home, members)?);
+    let hosts = lab.hosts();
+    let mut script = command(&["bash", "-c", include_str!("create.sh"), "create.sh"]);
+    script.args(hosts.iter().map(|host| host.address().to_string()));
+    script.envs(["ETCD", "STEP", "STEP_CA"].into_iter().zip(release_archives(archives)?));
+    script.env("KEY", hosts[0].private_key_file()).env("KNOWN_HOSTS", hosts[0].known_hosts_file());
+    let seconds = timed(|| {
+        command::output(&mut script).map(drop).map_err(|source| Error::Measure { what, source })
+    })?;
+    lab.down()?;
+    Ok(seconds)
+}
+
 /// Seconds of one SSH login.
 pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
     let what = "an SSH login";
@@ -37,12 +60,7 @@ pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
 /// step-ca to the first.
 pub(super) fn copy(hosts: &[Host], archives: &Path) -> Result<f64, Error> {
     let what = "a copy of the archives";
-    let path = |program: Program| {
-        let release = archives.join(&program.name).join(format!("v{}", program.version));
-        release.join(archive_name(&program.name, &program.version, program.architecture))
-    };
-    let (etcd, step, step_ca) =
-        (path(etcd()?), path(Program::newest("step")?), path(Program::newest("step-ca")?));
+    let [etcd, step, step_ca] = release_archives(archives)?;
     let (common, step_ca) = (&[etcd, step], &step_ca);
     timed(|| {
         let results: Vec<Result<(), Error>> = thread::scope(|scope| {

@@ -23,9 +23,9 @@ pub(super) fn measure(
     archives: &Path,
     figures: &mut Figures,
 ) -> Result<(), Error> {
+    let script = baseline::creation(home, HOSTS, archives)?;
     let lab = place::lab(home, HOSTS)?;
     let login = baseline::login(&lab)?;
-    let copy = baseline::copy(lab.hosts(), archives)?;
     let alone = baseline::bare_etcd(home, &lab)?;
     let nothing = baseline::plan_of_nothing(home, provider, lab.directory())?;
 
@@ -45,9 +45,8 @@ pub(super) fn measure(
     lab.down()?;
 
     let what = "Create a CA and 3 members on clean hosts";
-    let baseline =
-        ("scp and tar of the archives, then etcd alone until its first write", copy + alone);
-    figures.seconds(what, Goal::Ratio(1.75), create, Some(baseline));
+    let baseline = ("a parallel shell script with step-ca and TLS", script);
+    figures.seconds(what, Goal::Ratio(1.25), create, Some(baseline));
     let baseline = ("etcd alone until its first write", alone);
     figures.seconds("Second cluster on the same hosts", Goal::None, second, Some(baseline));
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
