@@ -1,4 +1,6 @@
-//! Tests of the lab itself, on real hosts. They need root, and run in `cargo lab test real`.
+//! Tests of the lab itself, on real hosts. They run in `cargo lab test real`.
+
+mod nested;
 
 use std::error::Error;
 use std::fs;
@@ -10,7 +12,7 @@ use std::time::{Duration, Instant};
 use lab::containers::lab::sweep;
 use lab::{Access, Home, HostSpec, Lab, Release, Spec};
 
-type Outcome = Result<(), Box<dyn Error>>;
+type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
 /// A lab name that does not collide with a concurrent run.
 fn name(test: &str) -> String {
