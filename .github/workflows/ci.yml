@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 21
       - uses: ./.github/actions/lab
-      # The lab boots containers, which requires root.
+      # Ubuntu restricts user namespaces, and some tests of the full tier need root.
       - name: Run the first tier, and the full tier until minute 60
         env:
           # Optional. It is empty in pull requests from forks, which use debootstrap's default mirror.
@@ -50,9 +50,7 @@ jobs:
           printf '\177ELF\2\1\1\0\0\0\0\0\0\0\0\0\2\0\76\0' >"$RUNNER_TEMP/helper"
           ETCD_NODE_PATH=$RUNNER_TEMP/helper tests/smoke/run target/debug/terraform-provider-etcd tofu
       - name: Check that the tests without hosts compile
-        run: |
-          brew install protobuf
-          cargo check --locked --tests
+        run: cargo check --locked --tests
 
   workflows:
     runs-on: ubuntu-24.04
