@@ -50,6 +50,7 @@ impl View {
             "--resolv-conf=off",
             "--timezone=off",
         ]);
+        nspawn.args(rootless::nspawn_options());
         // Nothing writes to the root, and systemd-nspawn fails at once if its lock is contended.
         nspawn.env("SYSTEMD_NSPAWN_LOCK", "0");
         if !cgroup::machine_has_systemd() {

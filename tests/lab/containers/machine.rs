@@ -14,6 +14,7 @@ use crate::containers::cgroup;
 use crate::containers::overlay;
 use crate::containers::root::MARKER;
 use crate::process::{self, Process};
+use crate::rootless;
 
 /// The boot timeout. A host takes 2 s on an idle machine and 7 s on a busy one.
 const UP_WITHIN: Duration = Duration::from_secs(90);
@@ -144,6 +145,7 @@ impl Machine {
         start.arg(format!("--network-bridge={}", self.bridge));
         start.args(["--boot", "--quiet", "--register=no", "--settings=no", "--console=read-only"]);
         start.args(["--link-journal=no", "--resolv-conf=off", "--timezone=off"]);
+        start.args(rootless::nspawn_options());
         if !cgroup::machine_has_systemd() {
             start.arg("--keep-unit");
         }

@@ -138,6 +138,15 @@ pub(crate) fn require_uplink() -> Result<(), NeedsRoot> {
     Ok(())
 }
 
+/// A user namespace may mount proc and sysfs only while it has a full mount of each, and
+/// systemd-nspawn 257 drops the machine's before it mounts its own. These options keep them below
+/// empty directories.
+pub(crate) fn nspawn_options() -> Vec<String> {
+    let keep =
+        |name| [format!("--bind=/{name}:/run/lab/{name}"), format!("--tmpfs=/run/lab/{name}")];
+    ["proc", "sys"].into_iter().filter(|_| is_in_user_namespace()).flat_map(keep).collect()
+}
+
 /// A command that installs packages in `root`. A user namespace cannot create device nodes, so the
 /// command gets those of the machine.
 pub(crate) fn installer(program: &str, root: &Path) -> Command {
