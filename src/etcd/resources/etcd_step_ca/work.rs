@@ -172,6 +172,7 @@ impl CaWork<'_> {
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
+            defers_step_cli: false,
         };
         let installed = binaries::install(self.hosts, key, &installation).await?;
         Ok(installed.ensure)

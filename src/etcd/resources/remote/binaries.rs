@@ -52,6 +52,8 @@ pub(crate) struct Installation<'a> {
     /// The address at which other hosts reach the host, unless its node is being removed.
     pub(crate) address: Option<IpAddr>,
     pub(crate) archives: &'a Archives,
+    /// Whether a later installation may upload the `step` CLI. Its archive is still verified.
+    pub(crate) defers_step_cli: bool,
 }
 
 impl Installation<'_> {
@@ -88,7 +90,10 @@ pub(crate) async fn install(
     let step = Installation { project: Project::Step, version: &version::STEP, ..*installation };
     let step = Box::pin(Route::prepare(hosts, key, &step));
     let (of_main, of_step) = if main.downloads().delivery() == Delivery::Upload {
-        let of_step = async { step.await?.upload().await };
+        let of_step = async {
+            let step = step.await?;
+            if installation.defers_step_cli { Ok(None) } else { step.upload().await.map(Some) }
+        };
         let (of_main, of_step) = tokio::join!(Box::pin(main.upload()), Box::pin(of_step));
         (of_main?, of_step?)
     } else {
@@ -104,10 +109,11 @@ pub(crate) async fn install(
             Some(response) => response,
             None => Box::pin(main.relay(Some(&step))).await?,
         };
-        (of_main, of_step)
+        (of_main, Some(of_step))
     };
+    let of_step = of_step.map_or(Ensure::NotNeeded, |response| ensured(response.outcome()));
     Ok(Installed {
-        ensure: ensured(of_main.outcome()).or(ensured(of_step.outcome())),
+        ensure: ensured(of_main.outcome()).or(of_step),
         archive: (main.release.architecture.to_string(), main.checksum.sha256),
     })
 }

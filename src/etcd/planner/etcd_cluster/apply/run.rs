@@ -114,6 +114,14 @@ impl Run {
             && !observed.bootstrapped()
     }
 
+    /// Whether the step CLI, which no member needs, is sent only after this plan has started the
+    /// members. The transfer then overlaps their first election. If it fails, it is planned again
+    /// once they have a quorum, so that an error leaves the cluster in the state.
+    pub fn defers_step_cli(&self, desired: &Desired, observed: &Observed, plan: &Plan) -> bool {
+        let election = Step::AwaitHealthy { nodes: desired.nodes.keys().cloned().collect() };
+        self.is_creation() && !observed.bootstrapped() && plan.steps.contains(&election)
+    }
+
     /// Plans the remaining steps.
     ///
     /// # Errors
@@ -132,6 +140,11 @@ impl Run {
         if self.is_creation() {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
+        }
+        if self.defers_step_cli(desired, observed, &plan) {
+            plan.steps.retain(|step| {
+                !(matches!(step, Step::InstallBinaries { .. }) && self.completed.contains(step))
+            });
         }
         check_safety(desired, observed, &plan)?;
         self.check_consent(desired, observed, plan)
@@ -268,6 +281,22 @@ mod tests {
         assert!(!create.may_overlap(&new, &write, &issue));
         assert!(!create.may_overlap(&existing, &install, &issue));
         assert!(!update.may_overlap(&new, &install, &issue));
+    }
+
+    #[test]
+    fn only_a_new_cluster_starts_without_the_step_cli() {
+        let desired = desired(3);
+        let install =
+            Step::InstallBinaries { node: key("1"), version: desired.version.to_string() };
+        let (new, mut running) = (observed_as(&desired, bare), observed(&desired));
+        host_mut(&mut running, "1").files.retain(|path, _| !path.ends_with("/step"));
+        let installs =
+            |run: &Run, facts| run.next(&desired, facts).expect("a plan").steps.contains(&install);
+        let mut create = run(None);
+        assert!(installs(&create, &new));
+        create.complete(&install);
+        assert!(!installs(&create, &new));
+        assert!(installs(&create, &running));
     }
 
     #[test]

@@ -37,7 +37,11 @@ impl ClusterWork<'_> {
         Ok(Ensure::Added)
     }
 
-    pub(super) async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+    pub(super) async fn install(
+        &self,
+        key: &NodeKey,
+        defers_step_cli: bool,
+    ) -> Result<Ensure, HostError> {
         let machine = held(&self.last).host(key).map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
@@ -49,10 +53,19 @@ impl ClusterWork<'_> {
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
+            defers_step_cli,
         };
         let installed = binaries::install(self.hosts, key, &installation).await?;
         held(&self.archives).extend([installed.archive]);
         Ok(installed.ensure)
+    }
+
+    /// Completes the deferred installations. A later wave repeats those that fail.
+    pub(super) async fn send_step_cli(&self, nodes: &[NodeKey]) {
+        let results = join_all(nodes.iter().map(|key| self.install(key, false))).await;
+        for error in results.into_iter().filter_map(Result::err) {
+            tracing::warn!(error = error.line(), "the step CLI is not installed yet");
+        }
     }
 
     /// The configuration that a node's host should have at this point of the change.

@@ -79,6 +79,8 @@ struct ClusterWork<'a> {
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
     archives: Mutex<BTreeMap<String, String>>,
+    /// The result of [`Run::defers_step_cli`] for the current wave.
+    defers_step_cli: Mutex<bool>,
     waiting: Mutex<Option<Waiting>>,
     /// When a step last changed something.
     changed: Mutex<Option<Instant>>,
@@ -117,6 +119,7 @@ impl<'a> ClusterWork<'a> {
             archives: Mutex::default(),
             last: Mutex::default(),
             notes: Mutex::default(),
+            defers_step_cli: Mutex::default(),
             waiting: Mutex::default(),
             changed: Mutex::default(),
             stopped_together: Mutex::default(),
@@ -216,6 +219,8 @@ impl Work for ClusterWork<'_> {
         {
             return Err(error);
         }
+        *held(&self.defers_step_cli) =
+            held(&self.run).defers_step_cli(self.desired, &observed, &plan);
         self.take(observed);
         // Before the wave, whose steps write manifests concurrently.
         for step in &wave {
@@ -264,10 +269,11 @@ fn listed(member_id: Option<u64>) -> Result<u64, HostError> {
 
 impl ClusterWork<'_> {
     async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
+        let defers_step_cli = *held(&self.defers_step_cli);
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
-            Step::InstallBinaries { node, .. } => self.install(node).await,
+            Step::InstallBinaries { node, .. } => self.install(node, defers_step_cli).await,
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, requires_restart } => {
                 let phase = held(&self.notes).phase();
@@ -294,6 +300,9 @@ impl ClusterWork<'_> {
             Step::TakeOver { node, .. } => self.take_over(node).await,
             Step::StartMembers { nodes } => {
                 self.start_all(nodes).await?;
+                if defers_step_cli {
+                    self.send_step_cli(nodes).await;
+                }
                 Ok(Ensure::Updated)
             }
             Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
