@@ -1,9 +1,9 @@
 //! Receives and verifies snapshots.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs::{self, File, OpenOptions},
     io::Write,
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{FileExt, OpenOptionsExt},
     path::Path,
     time::Duration,
 };
@@ -71,10 +71,10 @@ fn receive(
     let failed = |error: &std::io::Error| Failed::io("writing", &place, error);
     // The snapshot contains all of the cluster's data, so it is private from the start.
     let mut options = OpenOptions::new();
-    let options = options.write(true).create(true).truncate(true).mode(0o600);
+    let options = options.read(true).write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&part).map_err(|error| failed(&error))?;
     atomic::protect_file(&part, ids, 0o400)?;
-    let mut content = Checked::default();
+    let mut content = needs_hashing(header).then(Checked::default);
     let tracker = Tracker::new(&header.path, 0);
     let written = loop {
         match chunks.blocking_recv() {
@@ -82,7 +82,9 @@ fn receive(
             Some(Err(error)) => break Err(error),
             Some(Ok(chunk)) => {
                 tracker.add(chunk.len());
-                content.take(&chunk);
+                if let Some(content) = &mut content {
+                    content.take(&chunk);
+                }
                 if let Err(error) = file.write_all(&chunk) {
                     break Err(error);
                 }
@@ -92,7 +94,7 @@ fn receive(
     drop(tracker);
     let checked = written.map_err(|error| failed(&error)).and_then(|()| {
         let verify = || {
-            check(root, header, content)?;
+            check_space(root, header, check(header, content, &file)?)?;
             if let Some(rules) = Rules::parse(&header.rules) {
                 Database::open(&part)
                     .and_then(|database| database.carry_over(&rules))
@@ -119,9 +121,10 @@ fn receive(
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
         storage_version,
-        has_authentication: Database::open(&place)
-            .and_then(|database| database.rules())
-            .is_ok_and(|rules| rules.is_enabled),
+        has_authentication: needs_hashing(header)
+            && Database::open(&place)
+                .and_then(|database| database.rules())
+                .is_ok_and(|rules| rules.is_enabled),
     })
 }
 
@@ -201,16 +204,36 @@ fn track(root: &Root, header: &StageHeader, operator: &str) -> Result<(), Failed
     ledger.save(root)
 }
 
-fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Failed> {
+/// `etcdutl snapshot restore` verifies the checksum at the end of a snapshot, so it is enough to
+/// compare that checksum with the manifest. The content is also hashed here if there is no
+/// manifest, if this host inspects the backup, or if new rules will replace the checksum. A replay
+/// replaces it too, but its result must equal that of the inspecting host.
+fn needs_hashing(header: &StageHeader) -> bool {
+    header.sha256.is_empty() || !header.binary.is_empty() || !header.rules.is_empty()
+}
+
+/// The size of the database in a snapshot, and the checksum that follows it.
+fn trailer(snapshot: &File) -> std::io::Result<(u64, String)> {
+    let mut sha256 = [0; 32];
+    let size = snapshot.metadata()?.len().saturating_sub(sha256.len() as u64);
+    snapshot.read_exact_at(&mut sha256, size)?;
+    Ok((size, hex::encode(sha256)))
+}
+
+/// Returns the size of the database.
+fn check(header: &StageHeader, content: Option<Checked>, snapshot: &File) -> Result<u64, Failed> {
     let hint =
         if header.sha256.is_empty() { NOT_A_SNAPSHOT_HINT } else { "Choose another backup." };
     let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why).hint(hint);
-    let content =
-        content.finish().map_err(|why| damaged(format!("the snapshot is corrupt: {why}")))?;
-    if !header.sha256.is_empty() && header.sha256 != content.sha256 {
+    let found = match content {
+        Some(content) => content.finish().map(|content| (content.size, content.sha256)),
+        None => trailer(snapshot).map_err(|error| error.to_string()),
+    };
+    let (size, sha256) = found.map_err(|why| damaged(format!("the snapshot is corrupt: {why}")))?;
+    if !header.sha256.is_empty() && header.sha256 != sha256 {
         return Err(damaged("the snapshot's checksum does not match its manifest".to_owned()));
     }
-    check_space(root, header, content.size)
+    Ok(size)
 }
 
 /// Checks the space while the members are still running. etcdutl writes a copy of the database and

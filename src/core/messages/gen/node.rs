@@ -2527,7 +2527,8 @@ pub struct StageHeader {
     /// The future data directory, whose file system must have enough free space.
     #[prost(string, tag = "7")]
     pub data_path: ::prost::alloc::string::String,
-    /// The etcdutl that verifies the snapshot, as `user`. If empty, this check is skipped.
+    /// The etcdutl that verifies the snapshot, as `user`. If empty, this check is skipped, and the
+    /// comparison of the content with its appended checksum may be left to the restore.
     #[prost(string, tag = "8")]
     pub binary: ::prost::alloc::string::String,
     /// Users and roles to put in place of those in the snapshot, as ReadRules returns them. Secret.

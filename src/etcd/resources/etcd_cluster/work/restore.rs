@@ -48,8 +48,8 @@ impl ClusterWork<'_> {
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
         let prepared: Vec<&NodeKey> =
             nodes.iter().filter(|key| stops && self.can_prepare(key)).collect();
-        // Each host verifies the manifest's checksum, so one etcdutl can inspect the database for
-        // all. It also runs wherever its first run would otherwise come after the stop.
+        // Building the data verifies the checksum on each host, so one host can inspect the
+        // database for all. So does every host that builds its data only after the stop.
         let inspects = |key| {
             nodes.first() == Some(key)
                 || backup.sha256().is_empty()
