@@ -98,6 +98,8 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     for (situation, header, bytes) in [
         ("truncated", &header, &snapshot[..snapshot.len() - 1]),
         ("with another checksum", &other, &snapshot),
+        ("truncated, without etcdutl", &uninspected(&header, &snapshot), &snapshot[..64]),
+        ("with another checksum, without etcdutl", &uninspected(&header, &[0; 32]), &snapshot),
         ("intact, with authentication", &header, &snapshot),
     ] {
         let reply =
@@ -147,14 +149,20 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     }
 }
 
+/// The header for a host that does not inspect the backup, whose manifest is that of `snapshot`.
+fn uninspected(header: &StageHeader, snapshot: &[u8]) -> StageHeader {
+    let sha256 = hex::encode(&snapshot[snapshot.len() - 32..]);
+    StageHeader { binary: String::new(), sha256, ..header.clone() }
+}
+
 /// Restores member 1 as a cluster of its own, after the others are lost.
 pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken) {
     let Taken { header, snapshot, revision } = taken;
-    Reply::of_stream(
-        "stage_snapshot",
-        site.helper(1).await.stage_snapshot(header.clone(), &snapshot[..]).await,
-    )
-    .ok();
+    let helper = site.helper(1).await;
+    let stage = async |bytes: &[u8]| {
+        let staged = helper.stage_snapshot(uninspected(&header, bytes), bytes).await;
+        Reply::of_stream("stage_snapshot", staged)
+    };
     site.control(1, Verb::Stop).await.ok();
     call!(
         site,
@@ -167,14 +175,21 @@ pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken)
     )
     .ok();
     let url = format!("https://{}:2380", site.hosts[0].host);
-    for situation in ["without data", "again"] {
-        let reply = call!(site, 1 => restore_data(RestoreDataRequest {
+    let build = async || {
+        call!(site, 1 => restore_data(RestoreDataRequest {
             owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path,
             binary: site.etcdutl(), user: USER, group: "etcd",
             member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored",
             peer_url: &url, revision_bump: 1000,
-        }));
-        out.show(situation, &reply, |found| change(found.outcome));
+        }))
+    };
+    let mut corrupt = snapshot.clone();
+    corrupt[snapshot.len() - 33] ^= 1;
+    let is_restored = stage(&corrupt).await.result.is_ok() && build().await.result.is_ok();
+    assert!(!is_restored, "a snapshot with a flipped bit became the member's data");
+    stage(&snapshot).await.ok();
+    for situation in ["without data", "again"] {
+        out.show(situation, &build().await, |found| change(found.outcome));
     }
     site.control(1, Verb::Start).await.ok();
     let reply = until(async || site.member(1, local(1)).await, |found| found.linearizable).await;
