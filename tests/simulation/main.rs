@@ -164,6 +164,12 @@ fn a_retried_full_restart_stops_no_member_again() {
     assert_eq!(cluster::lose_host_in_full_restart(), Ok(2));
 }
 
+#[test]
+fn a_cluster_without_the_step_cli_is_kept_and_completed() {
+    let status = cluster::create_without_step_cli().unwrap_or_else(|report| panic!("{report}"));
+    assert!(status.starts_with("incomplete"), "{status}");
+}
+
 mod soak {
     use super::{cluster, first_seed_of_release, run_seeds, run_seeds_from};
 

@@ -75,6 +75,25 @@ pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
     })
 }
 
+/// Returns the status of a cluster whose creation could not install the step CLI. The next apply
+/// must complete it.
+pub(crate) fn create_without_step_cli() -> Result<String, String> {
+    let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
+    simulate(setup, Random::new(0), &async |terraform| {
+        locked(&terraform.world).uninstallable = Some("step");
+        // An error would taint the cluster.
+        terraform.apply(None).await.map_err(|error| format!("{error:?}"))?;
+        let status = terraform.state.get("status").as_str().unwrap_or_default().to_owned();
+        locked(&terraform.world).uninstallable = None;
+        generate::verify(terraform).await?;
+        let mut world = locked(&terraform.world);
+        for key in world.keys() {
+            assert!(world.host(&key).files.contains_key("/opt/bin/step"), "node {key}");
+        }
+        Ok(status)
+    })
+}
+
 /// The log of a generated run, and the log of replaying the text of its events.
 pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String> {
     let (text, generated) = simulate_seed(seed, &async |terraform| {

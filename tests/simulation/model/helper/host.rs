@@ -131,6 +131,9 @@ pub(super) async fn install(
     }
     helper
         .on_host(move |world, key| {
+            if header.binaries.iter().any(|binary| Some(&*binary.name) == world.uninstallable) {
+                return world::failed(Kind::DiskFull, "no space left on device");
+            }
             let host = world.host(key);
             host.enter(&header.owner, &header.id)?;
             let file = |kind, content: &str| File {
