@@ -35,7 +35,9 @@ impl Error {
     pub(crate) fn first_line(&self) -> String {
         match self {
             Self::Failed { output, .. } => output.lines().next().unwrap_or_default().to_owned(),
-            Self::Start { source, .. } => source.to_string(),
+            Self::Start { argv, source } => {
+                format!("{}: {source}", argv.split(' ').next().unwrap_or_default())
+            }
         }
     }
 }

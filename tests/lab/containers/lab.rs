@@ -127,7 +127,7 @@ impl Lab {
         }
     }
 
-    /// Finds a running lab.
+    /// Finds a running lab. Without root, this thread enters the network of its hosts.
     pub fn open(home: &Home, name: &str) -> Result<Self, Error> {
         check_name(name)?;
         let directory = home.labs().join(name);

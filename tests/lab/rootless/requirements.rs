@@ -19,21 +19,24 @@ const FIRST_SUBORDINATE_ID: u64 = 100_000;
 
 const SCOPE: [&str; 6] =
     ["systemd-run", "--user", "--scope", "--quiet", "--collect", "--property=Delegate=yes"];
+/// Keeps systemd-run from expanding variables in the command. It is unknown before systemd 254.
+const LITERAL: &str = "--expand-environment=no";
 
 /// How a command gets a control group in which it may create others.
 pub(super) struct Delegation {
     /// The mount point of cgroup v2.
     pub(super) mount: PathBuf,
-    /// Whether the user's systemd provides it. Otherwise this process is already in one.
-    uses_scope: bool,
+    /// The command with which the user's systemd provides it. Empty if this process is in one.
+    scope: Vec<&'static str>,
 }
 
 impl Delegation {
     fn find() -> Result<Self, String> {
         let (mount, own) = cgroup::own().ok_or("cgroup v2 is not mounted below /sys/fs/cgroup")?;
-        let uses_scope = run(&[&SCOPE[..], &["true"]].concat()).is_ok();
-        if uses_scope || access(own.join("cgroup.procs"), Access::WRITE_OK).is_ok() {
-            return Ok(Self { mount, uses_scope });
+        let mut scopes = [[&SCOPE[..], &[LITERAL]].concat(), SCOPE.to_vec()].into_iter();
+        let scope = scopes.find(|scope| run(&[&scope[..], &["true"]].concat()).is_ok());
+        if scope.is_some() || access(own.join("cgroup.procs"), Access::WRITE_OK).is_ok() {
+            return Ok(Self { mount, scope: scope.unwrap_or_default() });
         }
         let id = rustix::process::getuid().as_raw();
         let group = mount.join(format!("{}-{id}", cgroup::OURS)).display().to_string();
@@ -49,8 +52,7 @@ impl Delegation {
     }
 
     pub(super) fn command(&self, program: &str) -> Command {
-        let scope: &[&str] = if self.uses_scope { &SCOPE } else { &[] };
-        let mut command = command(&[scope, &[program]].concat());
+        let mut command = command(&[&self.scope[..], &[program]].concat());
         let mut path = std::env::var_os("PATH").unwrap_or_default();
         path.push(":/usr/sbin:/sbin");
         command.env("PATH", path);
