@@ -166,8 +166,12 @@ fn a_retried_full_restart_stops_no_member_again() {
 
 #[test]
 fn a_cluster_without_the_step_cli_is_kept_and_completed() {
-    let status = cluster::create_without_step_cli().unwrap_or_else(|report| panic!("{report}"));
-    assert!(status.starts_with("incomplete"), "{status}");
+    // The second upload outlasts the timeout of the creation.
+    for delay in [0, 2].map(std::time::Duration::from_hours) {
+        let status = cluster::create_without_step_cli(delay);
+        let status = status.unwrap_or_else(|report| panic!("{report}"));
+        assert!(status.starts_with("incomplete"), "{status}");
+    }
 }
 
 mod soak {

@@ -6,6 +6,8 @@ mod migration;
 mod replay;
 mod terraform;
 
+use std::time::Duration;
+
 use terraform::Terraform;
 use tests::random::Random;
 
@@ -75,16 +77,22 @@ pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
     })
 }
 
-/// Returns the status of a cluster whose creation could not install the step CLI. The next apply
-/// must complete it.
-pub(crate) fn create_without_step_cli() -> Result<String, String> {
+/// Returns the status of a cluster whose creation fails to install the step CLI after `delay`. The
+/// next apply must complete it.
+pub(crate) fn create_without_step_cli(delay: Duration) -> Result<String, String> {
     let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
     simulate(setup, Random::new(0), &async |terraform| {
-        locked(&terraform.world).uninstallable = Some("step");
+        locked(&terraform.world).step_cli_fails_after = Some(delay);
         // An error would taint the cluster.
         terraform.apply(None).await.map_err(|error| format!("{error:?}"))?;
         let status = terraform.state.get("status").as_str().unwrap_or_default().to_owned();
-        locked(&terraform.world).uninstallable = None;
+        locked(&terraform.world).step_cli_fails_after = None;
+        if delay.is_zero() {
+            terraform.refresh().await.map_err(|error| format!("{error:?}"))?;
+            let changes = format!("{:?}", terraform.changes().await);
+            assert!(changes.contains("install etcd"), "{changes}");
+            assert!(!changes.contains("that the cluster exists"), "{changes}");
+        }
         generate::verify(terraform).await?;
         let mut world = locked(&terraform.world);
         for key in world.keys() {

@@ -316,8 +316,8 @@ pub(crate) struct World {
     pub(crate) returned_site: Option<Shared>,
     /// Every snapshot is damaged on its way to a host.
     pub(crate) damages_transfers: bool,
-    /// A binary whose installation fails.
-    pub(crate) uninstallable: Option<&'static str>,
+    /// Installations of the step CLI fail after this time.
+    pub(crate) step_cli_fails_after: Option<Duration>,
     /// What clients had been acknowledged before the last restore, and what it returned.
     pub(crate) last_restore: Option<(Snapshot, Snapshot)>,
     /// The objects that a lost host or a copy has written.
@@ -428,7 +428,7 @@ impl World {
             lost_site: None,
             returned_site: None,
             damages_transfers: false,
-            uninstallable: None,
+            step_cli_fails_after: None,
             last_restore: None,
             foreign_objects: BTreeSet::new(),
             has_clients: true,

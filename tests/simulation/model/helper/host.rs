@@ -129,11 +129,14 @@ pub(super) async fn install(
     if header.only_if_present {
         return helper.on_host(|_, _| Ok(wire::InstallResponse::default())).await;
     }
+    let is_step_cli = header.binaries.iter().any(|binary| binary.name == "step");
+    let failure = locked(&helper.world).step_cli_fails_after.filter(|_| is_step_cli);
+    if let Some(delay) = failure {
+        sleep(delay).await;
+        return helper.on_host(|_, _| world::failed(Kind::DiskFull, "no space left")).await;
+    }
     helper
         .on_host(move |world, key| {
-            if header.binaries.iter().any(|binary| Some(&*binary.name) == world.uninstallable) {
-                return world::failed(Kind::DiskFull, "no space left on device");
-            }
             let host = world.host(key);
             host.enter(&header.owner, &header.id)?;
             let file = |kind, content: &str| File {

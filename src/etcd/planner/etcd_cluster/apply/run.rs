@@ -60,6 +60,7 @@ pub struct Run {
     completed: Vec<Step>,
     /// An apply compacts the history at most once, in all its stages.
     has_compacted: bool,
+    defers_step_cli: bool,
     /// Signing has failed, so steps that need no certificate come first.
     is_ca_unavailable: bool,
 }
@@ -68,7 +69,14 @@ impl Run {
     /// A change that starts on `machines`. A creation has no consent, and needs none.
     pub fn new(machines: Observed, announced: Option<Consent>) -> Self {
         let completed = Vec::new();
-        Self { machines, announced, completed, has_compacted: false, is_ca_unavailable: false }
+        Self {
+            machines,
+            announced,
+            completed,
+            has_compacted: false,
+            defers_step_cli: false,
+            is_ca_unavailable: false,
+        }
     }
 
     /// This run as the stage that follows `previous`.
@@ -114,12 +122,19 @@ impl Run {
             && !observed.bootstrapped()
     }
 
-    /// Whether the step CLI, which no member needs, is sent only after this plan has started the
-    /// members. The transfer then overlaps their first election. If it fails, it is planned again
-    /// once they have a quorum, so that an error leaves the cluster in the state.
-    pub fn defers_step_cli(&self, desired: &Desired, observed: &Observed, plan: &Plan) -> bool {
+    /// Whether the step CLI, which no member needs, is uploaded only after the members' start. The
+    /// transfer then overlaps their first election. If it fails, it is planned again after the
+    /// hosts have recorded the quorum, so that an error leaves a complete cluster in the state.
+    pub fn defers_step_cli(&self) -> bool {
+        self.defers_step_cli
+    }
+
+    /// Records that the next wave is taken from `plan`.
+    pub fn follow(&mut self, desired: &Desired, observed: &Observed, plan: &Plan) {
         let election = Step::AwaitHealthy { nodes: desired.nodes.keys().cloned().collect() };
-        self.is_creation() && !observed.bootstrapped() && plan.steps.contains(&election)
+        self.defers_step_cli = self.is_creation()
+            && !observed.bootstrapped()
+            && (self.defers_step_cli || plan.steps.contains(&election));
     }
 
     /// Plans the remaining steps.
@@ -141,7 +156,7 @@ impl Run {
             // The resource is not in the state yet.
             plan.steps.retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
-        if self.defers_step_cli(desired, observed, &plan) {
+        if self.defers_step_cli && !observed.bootstrapped() {
             plan.steps.retain(|step| {
                 !(matches!(step, Step::InstallBinaries { .. }) && self.completed.contains(step))
             });
@@ -294,6 +309,7 @@ mod tests {
             |run: &Run, facts| run.next(&desired, facts).expect("a plan").steps.contains(&install);
         let mut create = run(None);
         assert!(installs(&create, &new));
+        create.follow(&desired, &new, &plan(&desired, &new));
         create.complete(&install);
         assert!(!installs(&create, &new));
         assert!(installs(&create, &running));

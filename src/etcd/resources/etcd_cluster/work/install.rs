@@ -1,5 +1,7 @@
 //! Installs a member's user, directories, binaries, files and units.
 
+use std::{convert::Infallible, time::Duration};
+
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
@@ -62,10 +64,26 @@ impl ClusterWork<'_> {
 
     /// Completes the deferred installations. A later wave repeats those that fail.
     pub(super) async fn send_step_cli(&self, nodes: &[NodeKey]) {
-        let results = join_all(nodes.iter().map(|key| self.install(key, false))).await;
+        let results = tokio::select! {
+            biased;
+            results = join_all(nodes.iter().map(|key| self.install(key, false))) => results,
+            never = Box::pin(self.watch_first_election()) => match never {},
+        };
         for error in results.into_iter().filter_map(Result::err) {
             tracing::warn!(error = error.line(), "the step CLI is not installed yet");
         }
+    }
+
+    /// Keeps the last observation current during a slow upload, because a creation that fails is
+    /// stored only if its quorum was observed.
+    async fn watch_first_election(&self) -> Infallible {
+        while !self.exists() {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            if let Ok((facts, _)) = self.observe_hosts().await {
+                self.take(cluster::Observed::of(facts).with_revoked(&self.revoked));
+            }
+        }
+        std::future::pending().await
     }
 
     /// The configuration that a node's host should have at this point of the change.

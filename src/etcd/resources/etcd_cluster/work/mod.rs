@@ -79,8 +79,6 @@ struct ClusterWork<'a> {
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
     archives: Mutex<BTreeMap<String, String>>,
-    /// The result of [`Run::defers_step_cli`] for the current wave.
-    defers_step_cli: Mutex<bool>,
     waiting: Mutex<Option<Waiting>>,
     /// When a step last changed something.
     changed: Mutex<Option<Instant>>,
@@ -119,7 +117,6 @@ impl<'a> ClusterWork<'a> {
             archives: Mutex::default(),
             last: Mutex::default(),
             notes: Mutex::default(),
-            defers_step_cli: Mutex::default(),
             waiting: Mutex::default(),
             changed: Mutex::default(),
             stopped_together: Mutex::default(),
@@ -219,8 +216,7 @@ impl Work for ClusterWork<'_> {
         {
             return Err(error);
         }
-        *held(&self.defers_step_cli) =
-            held(&self.run).defers_step_cli(self.desired, &observed, &plan);
+        held(&self.run).follow(self.desired, &observed, &plan);
         self.take(observed);
         // Before the wave, whose steps write manifests concurrently.
         for step in &wave {
@@ -269,7 +265,7 @@ fn listed(member_id: Option<u64>) -> Result<u64, HostError> {
 
 impl ClusterWork<'_> {
     async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
-        let defers_step_cli = *held(&self.defers_step_cli);
+        let defers_step_cli = held(&self.run).defers_step_cli();
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,

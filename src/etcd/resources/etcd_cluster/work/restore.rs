@@ -69,7 +69,7 @@ impl ClusterWork<'_> {
             // Deleting a large file takes seconds, which must not be part of the outage.
             self.ensure(key, vec![snapshot]).await
         };
-        tracing::info!("verified {} on every host", backup.name);
+        tracing::info!("received {} on every host", backup.name);
         try_join_all(prepared.iter().copied().map(prepare)).await?;
         if stops {
             tracing::info!("stopping all members to replace their data");
