@@ -109,6 +109,10 @@ impl Run {
     /// Whether every host must be observed first. During a creation, a missing host would never get
     /// its member.
     pub fn needs_every_host(&self, observed: &Observed) -> bool {
+        self.awaits_first_quorum(observed)
+    }
+
+    fn awaits_first_quorum(&self, observed: &Observed) -> bool {
         self.is_creation() && !observed.bootstrapped()
     }
 
@@ -118,8 +122,7 @@ impl Run {
     pub fn may_overlap(&self, observed: &Observed, running: &Step, next: &Step) -> bool {
         matches!(running, Step::InstallBinaries { .. })
             && matches!(next, Step::IssueCertificate { .. })
-            && self.is_creation()
-            && !observed.bootstrapped()
+            && self.awaits_first_quorum(observed)
     }
 
     /// Whether the step CLI, which no member needs, is uploaded only after the members' start. The
@@ -132,8 +135,7 @@ impl Run {
     /// Records that the next wave is taken from `plan`.
     pub fn follow(&mut self, desired: &Desired, observed: &Observed, plan: &Plan) {
         let election = Step::AwaitHealthy { nodes: desired.nodes.keys().cloned().collect() };
-        self.defers_step_cli = self.is_creation()
-            && !observed.bootstrapped()
+        self.defers_step_cli = self.awaits_first_quorum(observed)
             && (self.defers_step_cli || plan.steps.contains(&election));
     }
 
