@@ -31,7 +31,7 @@ pub use access::open_rules;
 pub use backup::{Places, Written, back_up};
 pub use bucket::{Bucket, Created, Deleted};
 pub use catalogue::MAX_MANIFEST_BYTES;
-pub use checked::{Checked, Content, WithChecksum};
+pub use checked::{Checked, Content, WithChecksum, trailer};
 pub use delta::NewDelta;
 pub use directory::{Directory, File};
 pub use download::{Download, Link};

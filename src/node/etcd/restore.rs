@@ -3,13 +3,13 @@
 use std::{
     fs::{self, File, OpenOptions},
     io::Write,
-    os::unix::fs::{FileExt, OpenOptionsExt},
+    os::unix::fs::OpenOptionsExt,
     path::Path,
     time::Duration,
 };
 
 use formats::backup::access::Rules;
-use store::{Checked, database::Database};
+use store::{Checked, database::Database, trailer};
 
 use crate::{
     backup, disk_space,
@@ -212,14 +212,6 @@ fn needs_hashing(header: &StageHeader) -> bool {
     header.sha256.is_empty() || !header.binary.is_empty() || !header.rules.is_empty()
 }
 
-/// The size of the database in a snapshot, and the checksum that follows it.
-fn trailer(snapshot: &File) -> std::io::Result<(u64, String)> {
-    let mut sha256 = [0; 32];
-    let size = snapshot.metadata()?.len().saturating_sub(sha256.len() as u64);
-    snapshot.read_exact_at(&mut sha256, size)?;
-    Ok((size, hex::encode(sha256)))
-}
-
 /// Returns the size of the database.
 fn check(header: &StageHeader, content: Option<Checked>, snapshot: &File) -> Result<u64, Failed> {
     let hint =
@@ -231,7 +223,8 @@ fn check(header: &StageHeader, content: Option<Checked>, snapshot: &File) -> Res
     };
     let (size, sha256) = found.map_err(|why| damaged(format!("the snapshot is corrupt: {why}")))?;
     if !header.sha256.is_empty() && header.sha256 != sha256 {
-        return Err(damaged("the snapshot's checksum does not match its manifest".to_owned()));
+        let why = "the snapshot is corrupt: its checksum does not match its manifest";
+        return Err(damaged(why.to_owned()));
     }
     Ok(size)
 }

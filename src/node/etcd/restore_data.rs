@@ -123,7 +123,12 @@ impl<'a> NewData<'a> {
         if restored.is_err() {
             self.clear()?;
         }
-        restored?;
+        restored.map_err(|failed| {
+            failed.hint(
+                "Apply again, which downloads the backup again. If etcdutl still reports a \
+                 wrong checksum, choose another backup.",
+            )
+        })?;
         // etcdutl syncs its files, but not all of their directories.
         sync(&format!("{unfinished}/member/snap"))?;
         sync(&format!("{unfinished}/member"))?;
