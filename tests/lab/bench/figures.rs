@@ -1,5 +1,7 @@
 //! The table of results, each beside its baseline.
 
+use crate::peers::provider::Provider;
+
 /// One figure over all runs.
 #[derive(Debug)]
 struct Figure {
@@ -87,7 +89,11 @@ impl Figures {
 
     /// The table as Markdown, with a description of the hardware.
     pub fn markdown(&self, is_quick: bool) -> String {
-        let build = if is_quick { "unoptimised" } else { "release" };
+        let build = match Provider::prebuilt() {
+            Some(_) => "given",
+            None if is_quick => "unoptimised",
+            None => "release",
+        };
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
         let features = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
         let has_sha = features.split_whitespace().any(|word| word == "sha_ni" || word == "sha2");

@@ -82,8 +82,12 @@ impl Provider {
         home: &Home,
         build: fn(&Home) -> Result<Self, Error>,
     ) -> Result<Self, Error> {
-        let path = std::env::var_os(PREBUILT_VARIABLE).filter(|path| !path.is_empty());
-        path.map_or_else(|| build(home), |path| install(home, Path::new(&path)))
+        Self::prebuilt().map_or_else(|| build(home), |path| install(home, &path))
+    }
+
+    /// The binary that the user has named.
+    pub(crate) fn prebuilt() -> Option<PathBuf> {
+        std::env::var_os(PREBUILT_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from)
     }
 
     /// [`Self::ensure`] with a helper for every architecture. It installs the cross toolchain, and
