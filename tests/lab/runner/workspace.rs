@@ -32,6 +32,10 @@ const FLAGS: &str = "-C target-feature=+crt-static";
 pub(crate) const PROFILE: &str = "lab";
 /// The Cargo profile of release builds.
 const OPTIMISED_PROFILE: &str = "optimised";
+/// The measured size of the optimised helper for amd64, which every release embeds.
+const HELPER_BYTES: u64 = 22_000_000;
+const HELPER_GROWTH_PERCENT: u64 = 15;
+
 const MESSAGE_FORMAT: &str = "--message-format=json";
 /// An example that is built with every binary. Cargo enables the features of dev-dependencies only
 /// when it builds a test or an example, so without it a quarter of all crates would be compiled
@@ -60,6 +64,13 @@ pub enum Error {
     /// The build succeeded without the binary.
     #[error("the build did not produce the binary {binary}")]
     NoBinary { binary: &'static str },
+    #[error(
+        "the helper has {bytes} bytes, which is at least {HELPER_GROWTH_PERCENT}% more than the \
+         recorded {HELPER_BYTES}, and it is uploaded to every host. Check that it is stripped. If \
+         the growth is intended, change HELPER_BYTES in {}",
+        file!()
+    )]
+    HelperTooLarge { bytes: u64 },
 }
 
 /// A compiled test binary.
@@ -151,8 +162,19 @@ pub(crate) fn provider_with(helpers: &[PathBuf]) -> Result<PathBuf, Error> {
 
 /// The helper as users get it.
 pub(crate) fn released_helper(architecture: Architecture) -> Result<PathBuf, Error> {
-    let cargo = released(HELPER, architecture)?;
-    program(HELPER, &artifacts(HELPER, cargo)?)
+    let helper = program(HELPER, &artifacts(HELPER, released(HELPER, architecture)?)?)?;
+    if architecture == Architecture::Amd64 {
+        check_helper_size(&helper)?;
+    }
+    Ok(helper)
+}
+
+fn check_helper_size(helper: &Path) -> Result<(), Error> {
+    let bytes = helper.metadata().map_err(|_| Error::NoBinary { binary: HELPER })?.len();
+    if bytes * 100 >= HELPER_BYTES * (100 + HELPER_GROWTH_PERCENT) {
+        return Err(Error::HelperTooLarge { bytes });
+    }
+    Ok(())
 }
 
 /// The provider for Linux as users get it, with `helpers` embedded.
@@ -451,4 +473,20 @@ fn program(binary: &'static str, built: &[Artifact]) -> Result<PathBuf, Error> {
         .filter_map(|artifact| artifact.executable.clone())
         .find(|path| path.file_name() == Some(OsStr::new(binary)))
         .ok_or(Error::NoBinary { binary })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_refuses_a_helper_that_has_grown_by_15_percent() {
+        let helper = tempfile::NamedTempFile::new().expect("a file");
+        let check = |percent: u64| {
+            helper.as_file().set_len(HELPER_BYTES * percent / 100).expect("a sparse file");
+            check_helper_size(helper.path())
+        };
+        check(114).expect("a tolerated size");
+        assert!(matches!(check(115), Err(Error::HelperTooLarge { .. })));
+    }
 }
