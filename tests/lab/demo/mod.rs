@@ -70,8 +70,11 @@ pub fn create(home: &Home) -> Result<(), Error> {
     preflight::require_space_for_demo(home)?;
     prerequisite::for_hosts(home)?;
     progress::show(
-        "Preparing the provider, etcd, step-ca and Debian. The first run takes minutes.",
+        "Preparing the provider, etcd, step-ca and Debian. A first run can take 15 minutes.",
     );
+    if let Some(path) = Provider::prebuilt() {
+        progress::show(&format!("The provider is {}.", path.display()));
+    }
     if prerequisite::for_programs().is_err() {
         // Without Go, a download that fails is final, and should not wait for the build.
         archive::ensure_these(home, &programs)?;

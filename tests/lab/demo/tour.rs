@@ -12,6 +12,7 @@ use crate::progress;
 /// The configuration of the second member.
 const EDITED_FILE: &str = "/etc/etcd/etcd-demo-2-conf.yaml";
 const EDIT: &str = "s/^snapshot-count:.*/snapshot-count: 5/";
+const HEALTH: &str = "etcdctl endpoint health --write-out=table";
 const PLAN_FILE: &str = "repair.tfplan";
 
 pub(super) fn show(runner: &Runner<'_>, hosts: &[Host]) -> Result<(), Error> {
@@ -19,8 +20,9 @@ pub(super) fn show(runner: &Runner<'_>, hosts: &[Host]) -> Result<(), Error> {
     heading("1. Create a CA and three members from examples/quickstart", &format!("{cli} apply"));
     apply(runner, "-auto-approve")?;
 
-    heading("2. Check the cluster from host 1, with mutual TLS", "etcdctl endpoint health");
-    indented(&health(runner, &hosts[0])?);
+    heading("2. Check the cluster from host 1, with mutual TLS", HEALTH);
+    configure_etcdctl(runner, &hosts[0])?;
+    indented(&hosts[0].root_text(&["sh", "-lc", HEALTH])?);
 
     heading("3. Edit a file on host 2", &format!("sed -i '{EDIT}' {EDITED_FILE}"));
     let original = hosts[1].root_text(&["cat", EDITED_FILE])?;
@@ -41,7 +43,7 @@ pub(super) fn show(runner: &Runner<'_>, hosts: &[Host]) -> Result<(), Error> {
     indented(&status(runner, &hosts[0])?);
 
     progress::show("\nNext");
-    indented("cargo lab ssh 1                               open a shell on host 1");
+    indented("cargo lab ssh 1                               open a shell, and try etcdctl");
     indented("cargo lab root 2 journalctl -u 'etcd-demo-*'  read the log of a member");
     indented("cargo lab power-off 3; cargo lab boot 3       cut a host's power, and boot it");
     indented(&format!("cargo lab {cli} -chdir={} plan", runner.home.demo().display()));
@@ -85,19 +87,18 @@ fn plan(runner: &Runner<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Queries etcd with the client certificate that the provider has issued on the host.
-fn health(runner: &Runner<'_>, host: &Host) -> Result<String, Error> {
+/// Gives login shells etcdctl, with the client certificate that the provider has issued.
+fn configure_etcdctl(runner: &Runner<'_>, host: &Host) -> Result<(), Error> {
     let outputs = runner.json(&["output", "-json"])?;
     let endpoints = texts(&outputs["endpoints"]["value"]).join(",");
-    let mut argv = vec!["/opt/bin/etcdctl", "--write-out=table", "--endpoints", &endpoints];
-    let files = &outputs["client_certificate"]["value"];
-    for (flag, file) in
-        [("--cacert", "ca_file"), ("--cert", "certificate_file"), ("--key", "key_file")]
-    {
-        argv.extend([flag, files[file].as_str().unwrap_or_default()]);
-    }
-    argv.extend(["endpoint", "health"]);
-    Ok(host.root_text(&argv)?)
+    let [ca, certificate, key] = ["ca_file", "certificate_file", "key_file"]
+        .map(|file| outputs["client_certificate"]["value"][file].as_str().unwrap_or_default());
+    let profile = format!(
+        "export PATH=$PATH:/opt/bin ETCDCTL_ENDPOINTS={endpoints} ETCDCTL_CACERT={ca} \
+         ETCDCTL_CERT={certificate} ETCDCTL_KEY={key}"
+    );
+    host.root_text(&["sh", "-c", r#"echo "$0" > /etc/profile.d/etcdctl.sh"#, &profile])?;
+    Ok(())
 }
 
 fn status(runner: &Runner<'_>, host: &Host) -> Result<String, Error> {

@@ -103,6 +103,7 @@ fn a_user_without_sudo_runs_the_demo_twice() -> Outcome {
             printed.contains("snapshot-count is 5") && printed.lines().count() < 80,
             "{printed}"
         );
+        assert!(shell(host, "echo etcdctl put a b | lab ssh 1 -- sh -l")?.contains("OK"));
         shell(host, "lab power-off 3; lab boot 3")?;
         shell(host, "lab ssh 3 systemctl start etcd-demo-3")?;
         shell(host, "lab tofu -chdir=/var/lab/labs/demo/tofu plan -detailed-exitcode")?;

@@ -75,7 +75,8 @@ pub(super) fn check(home: &Home) -> Result<Delegation, String> {
         result => missing.extend(result.err()),
     }
     Err(format!(
-        "the lab cannot boot hosts for this user:\n  - {}\nProvide that, or {USE_SUDO}",
+        "the lab cannot boot hosts for this user:\n  - {}\nHave an administrator provide that, or \
+         {USE_SUDO}",
         missing.join("\n  - ")
     ))
 }
