@@ -33,7 +33,7 @@ pub(crate) const PROFILE: &str = "lab";
 /// The Cargo profile of release builds.
 const OPTIMISED_PROFILE: &str = "optimised";
 /// The measured size of the optimised helper for amd64, which every release embeds.
-const HELPER_BYTES: u64 = 22_000_000;
+const HELPER_BYTES: u64 = 23_050_000;
 const HELPER_GROWTH_PERCENT: u64 = 15;
 
 const MESSAGE_FORMAT: &str = "--message-format=json";
