@@ -93,9 +93,10 @@ fn configure_etcdctl(runner: &Runner<'_>, host: &Host) -> Result<(), Error> {
     let endpoints = texts(&outputs["endpoints"]["value"]).join(",");
     let [ca, certificate, key] = ["ca_file", "certificate_file", "key_file"]
         .map(|file| outputs["client_certificate"]["value"][file].as_str().unwrap_or_default());
+    // Not ETCDCTL_* variables: etcdctl then refuses the same flags, which the README passes.
     let profile = format!(
-        "export PATH=$PATH:/opt/bin ETCDCTL_ENDPOINTS={endpoints} ETCDCTL_CACERT={ca} \
-         ETCDCTL_CERT={certificate} ETCDCTL_KEY={key}"
+        "etcdctl() {{ /opt/bin/etcdctl --endpoints={endpoints} --cacert={ca} \
+         --cert={certificate} --key={key} \"$@\"; }}"
     );
     host.root_text(&["sh", "-c", r#"echo "$0" > /etc/profile.d/etcdctl.sh"#, &profile])?;
     Ok(())
