@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "items whose name says everything have no doc comment")]
 
+pub mod alarm;
 pub mod backup;
 pub mod ca;
 pub mod digest;
@@ -17,6 +18,7 @@ pub mod generation;
 pub mod health;
 pub mod identity;
 pub mod issuer;
+mod keywords;
 pub mod member;
 pub mod metrics;
 pub mod name;
@@ -29,3 +31,4 @@ pub mod role;
 pub mod system_user;
 pub mod text;
 pub mod timestamp;
+pub mod unit_state;

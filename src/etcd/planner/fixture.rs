@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use formats::unit_state::{ActiveState, LoadState, UnitFileState};
+
 use crate::{
     config::node::NodeConfig,
     host::rendered_file::sha256,
@@ -43,9 +45,9 @@ pub(crate) fn written(content: &str) -> FileFact {
 /// A running, enabled unit.
 pub(crate) fn running() -> UnitFact {
     UnitFact {
-        load_state: "loaded".to_owned(),
-        active_state: "active".to_owned(),
-        unit_file_state: "enabled".to_owned(),
+        load_state: LoadState::Loaded,
+        active_state: ActiveState::Active,
+        unit_file_state: UnitFileState::Enabled,
         ..UnitFact::default()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{backup::Job, health::MemberHealth, name::Name, revocation};
+use formats::{alarm::Alarm, backup::Job, health::MemberHealth, name::Name, revocation};
 use futures::future::join_all;
 
 use super::{job, limits};
@@ -167,7 +167,8 @@ fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> 
 fn fault(fact: &EtcdFact) -> Option<String> {
     let is_corrupt = |alarm: &crate::proto::EtcdAlarm| {
         // etcd 3.5 raises the alarm without a member ID, so any member may be the corrupt one.
-        alarm.kind == "CORRUPT" && [0, fact.member_id].contains(&alarm.member_id)
+        Alarm::parse(&alarm.kind) == Alarm::Corrupt
+            && [0, fact.member_id].contains(&alarm.member_id)
     };
     if !fact.denied.is_empty() {
         let guide =

@@ -169,7 +169,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
     };
     unit::check_owner(&ledger, owner, unit)?;
     let fact = unit::facts(std::slice::from_ref(unit))?.remove(0);
-    if unit::is_up(&fact) {
+    if unit::needs_stop(&fact) {
         return Err(Failed::invalid(
             unit,
             format!("{unit} must be stopped, but is {}", fact.active_state),

@@ -41,7 +41,7 @@ pub(crate) fn restore(
         return data.build().map(|()| response(Outcome::Added));
     }
     let fact = unit::facts(std::slice::from_ref(&request.unit))?.remove(0);
-    if unit::is_up(&fact) {
+    if unit::needs_stop(&fact) {
         return Err(Failed::invalid(
             &request.unit,
             format!("{} must be stopped, but is {}", request.unit, fact.active_state),

@@ -1,6 +1,6 @@
 //! Whether a cluster can spare the member on this host, for work that no apply coordinates.
 
-use formats::quorum::Quorum;
+use formats::{alarm::Alarm, quorum::Quorum};
 use futures::future::join_all;
 
 use super::membership::move_leader;
@@ -28,7 +28,7 @@ pub(super) enum Needed {
 /// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be
 /// disrupted.
 fn allows_maintenance(fact: &EtcdFact) -> bool {
-    observe::health(fact).is_healthy() && fact.alarms.iter().all(|alarm| alarm.kind != "CORRUPT")
+    observe::health(fact).is_healthy() && !observe::has_alarm(fact, &Alarm::Corrupt)
 }
 
 /// Checks that the local member's member list and alarms can be relied on.

@@ -1,8 +1,9 @@
 //! Reads a member's status and the alarms of its cluster.
 
 use etcd_client::{AlarmAction, AlarmMember, AlarmType, Client, Error, StatusResponse};
+use formats::alarm::Alarm;
 
-use crate::proto::EtcdAlarm;
+use crate::proto::{EtcdAlarm, EtcdFact};
 
 /// With `is_lazy`, the alarms are requested only if the status does not rule them out.
 pub(super) async fn status_and_alarms(
@@ -32,9 +33,14 @@ async fn request(mut client: Client) -> Result<Vec<EtcdAlarm>, Error> {
 
 fn alarm(alarm: &AlarmMember) -> Option<EtcdAlarm> {
     let kind = match alarm.alarm() {
-        AlarmType::Nospace => "NOSPACE",
-        AlarmType::Corrupt => "CORRUPT",
+        AlarmType::Nospace => Alarm::NoSpace,
+        AlarmType::Corrupt => Alarm::Corrupt,
         AlarmType::None => return None,
     };
-    Some(EtcdAlarm { member_id: alarm.member_id(), kind: kind.to_owned() })
+    Some(EtcdAlarm { member_id: alarm.member_id(), kind: kind.to_string() })
+}
+
+/// Whether a member reports that any member has raised this alarm.
+pub(crate) fn has_alarm(fact: &EtcdFact, alarm: &Alarm) -> bool {
+    fact.alarms.iter().any(|raised| Alarm::parse(&raised.kind) == *alarm)
 }

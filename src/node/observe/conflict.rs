@@ -6,6 +6,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use formats::unit_state::ActiveState;
+
 use crate::{
     failure::Failed,
     files::{bounded, root::Root},
@@ -87,7 +89,8 @@ fn enabled_etcd(root: &Root, ledger: &Ledger) -> Result<Vec<(String, Vec<SocketA
             unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
         // A running etcd is found through the kernel instead, because its options may refer to a
         // container's network.
-        if !properties.lines().any(|line| line == "ActiveState=active") {
+        let state = properties.lines().find_map(|line| line.strip_prefix("ActiveState="));
+        if state.map(ActiveState::parse) != Some(ActiveState::Active) {
             found.push((unit, listen_addresses(&settings(root, properties))));
         }
     }

@@ -4,11 +4,15 @@ use std::time::Instant;
 
 use etcd_client::GetOptions;
 use formats::{
+    alarm::Alarm,
     etcd_request::Minor,
     health::{MemberHealth, Probe},
 };
 
-use super::{alarms::status_and_alarms, disk, unresponsive};
+use super::{
+    alarms::{has_alarm, status_and_alarms},
+    disk, unresponsive,
+};
 use crate::{
     client::{
         Connection, PROBE_KEY, authenticates_as_root, common_name, connect, is_denied, limit,
@@ -151,17 +155,15 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     let members = members.map_err(|error| format!("member list: {}", text(&error)))?;
     fact.members = members.members().iter().map(member).collect();
     fact.alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
-    if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
+    if fact.linearizable && has_alarm(fact, &Alarm::Corrupt) {
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
     // A join of 3.4 depends on the answer, which such a member gives to any client.
     let is_oldest = Minor::parse(&fact.version) == Some(Minor::OLDEST_JOINED);
     if fact.linearizable && (is_oldest || authenticates_as_root(root, query)) {
-        let is_enabled = connection.has_authentication().await.ok();
-        fact.is_authentication_off = is_enabled == Some(false);
-        fact.is_authentication_on = is_enabled == Some(true);
+        fact.has_authentication = connection.has_authentication().await.ok();
     }
-    if fact.revision > 1 && fact.alarms.iter().any(|alarm| alarm.kind == "NOSPACE") {
+    if fact.revision > 1 && has_alarm(fact, &Alarm::NoSpace) {
         // etcd rejects a read of a compacted revision.
         let previous = GetOptions::new().with_revision(fact.revision - 1);
         fact.has_history = client.get(PROBE_KEY, Some(previous)).await.is_ok();

@@ -22,6 +22,7 @@ mod v2_keys;
 
 use std::{sync::Arc, time::Duration};
 
+use formats::unit_state::ActiveState;
 use tokio::task::{self, JoinError};
 
 use crate::{
@@ -38,6 +39,7 @@ use crate::{
     system::{account, port, unit},
 };
 
+pub(crate) use alarms::has_alarm;
 pub(crate) use etcd::{fact as member, health, member as etcd_member};
 
 /// Collects all requested facts concurrently.
@@ -71,7 +73,7 @@ pub(crate) async fn observe(
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
-            let active = facts.iter().filter(|fact| fact.active_state == "active");
+            let active = facts.iter().filter(|fact| unit::state(fact) == ActiveState::Active);
             let active: Vec<String> = active.map(|fact| fact.name.clone()).collect();
             let conflicts = conflict::all(&root, &ledger, &listeners, &active)?;
             Ok::<_, Failed>((facts, conflicts))

@@ -104,10 +104,10 @@ fn stop_units(
         let selected = facts.iter().filter(|fact| is_selected(fact));
         selected.map(|fact| fact.name.clone()).collect()
     };
-    unit::disable(&names_where(|fact| fact.unit_file_state.starts_with("enabled")))?;
+    unit::disable(&names_where(|fact| unit::file_state(fact).is_enabled_now()))?;
     // Include inactive services, because a timer may be about to start one. Stop timers first for
     // the same reason.
-    let mut known = names_where(|fact| fact.load_state == "loaded" || unit::is_up(fact));
+    let mut known = names_where(|fact| unit::is_loaded(fact) || unit::needs_stop(fact));
     known.sort_by_key(|name| has_extension(name, "service"));
     let is_server = !owner.ports.is_empty();
     let timeout = if is_server || is_data_deleted { KILL_AFTER } else { STOP_TIMEOUT };
@@ -132,7 +132,7 @@ fn stop_units(
 
 /// Kills the units that are still running. A service can extend its stop timeout indefinitely.
 fn kill(units: &[String]) -> Result<(), Failed> {
-    for fact in unit::facts(units)?.into_iter().filter(unit::is_up) {
+    for fact in unit::facts(units)?.into_iter().filter(unit::needs_stop) {
         let name = [fact.name];
         // This fails if the unit has exited in the meantime.
         let _ = unit::for_all(&["kill", "--signal=KILL"], &name, STOP_TIMEOUT);

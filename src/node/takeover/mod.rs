@@ -9,7 +9,7 @@ mod renewer;
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
-use formats::member;
+use formats::{member, unit_state::LoadState};
 
 use crate::{
     ensure::{self, DesiredFile, Sharing},
@@ -234,7 +234,9 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     unit::reload()?;
     let fact = unit::facts(std::slice::from_ref(unit))?.remove(0);
     // Mask a packaged unit, which an upgrade would reinstall.
-    if !is_own(&path) && !matches!(fact.load_state.as_str(), "not-found" | "masked") {
+    if !is_own(&path)
+        && !matches!(LoadState::parse(&fact.load_state), LoadState::NotFound | LoadState::Masked)
+    {
         command::run("systemctl", &["mask", "--quiet", "--", unit])?;
         unit::sync_links()?;
     }

@@ -15,7 +15,7 @@ async fn rules(site: &Site<'_>, out: &mut Transcript) {
     for (situation, query) in [("as root", local(1)), ("as another user", as_probe())] {
         let reply = site.member(1, query.clone()).await;
         out.show(&format!("{situation}: healthy, denied, authentication"), &reply, |found| {
-            (found.linearizable, !found.denied.is_empty(), found.is_authentication_on)
+            (found.linearizable, !found.denied.is_empty(), found.has_authentication())
         });
         out.note(situation, &call!(site, 1 => read_rbac(ReadRbacRequest { etcd: query.clone() })));
         out.note(

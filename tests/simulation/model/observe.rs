@@ -306,8 +306,7 @@ impl World {
                 .common_name(&query.certificate_path)
                 .clone_into(&mut fact.presented_name);
         } else if fact.linearizable && self.is_root(from, key, query) {
-            fact.is_authentication_on = self.database.rules.is_enabled;
-            fact.is_authentication_off = !fact.is_authentication_on;
+            fact.has_authentication = Some(self.database.rules.is_enabled);
         }
         if fact.linearizable && !self.hosts[key].denies_member_list {
             let member = |member: &Member| EtcdMember {

@@ -147,6 +147,7 @@ impl Sent for proto::EtcdFact {
         self.downgrade_target.make_printable();
         self.data_hash.make_printable();
         self.presented_name.make_printable();
+        self.has_authentication.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {

@@ -870,15 +870,12 @@ pub struct EtcdFact {
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
     #[prost(bool, tag = "26")]
     pub has_history: bool,
-    /// Whether etcd confirmed that authentication is disabled. Only asked of etcd 3.4, or as the user root.
-    #[prost(bool, tag = "50")]
-    pub is_authentication_off: bool,
     /// The common name of the certificate that was presented. Only set if `denied` is.
     #[prost(string, tag = "38")]
     pub presented_name: ::prost::alloc::string::String,
-    /// Whether etcd confirmed that it is enabled. Both are false if it was not asked, or did not answer.
-    #[prost(bool, tag = "51")]
-    pub is_authentication_on: bool,
+    /// Whether authentication is enabled. Only asked of etcd 3.4, or as the user root.
+    #[prost(bool, optional, tag = "52")]
+    pub has_authentication: ::core::option::Option<bool>,
     /// Whether a request timed out, as opposed to being refused. Not set for a member that reports
     /// that it has no leader.
     #[prost(bool, tag = "40")]

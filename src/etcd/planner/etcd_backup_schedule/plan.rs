@@ -89,6 +89,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
     use expect_test::{Expect, expect};
+    use formats::unit_state::{ActiveState, UnitFileState};
 
     use super::*;
     use crate::{
@@ -313,8 +314,8 @@ mod tests {
     fn a_timer_that_is_off_is_drift_unless_it_should_be() {
         let stop = |host: &mut HostFacts| {
             let timer = host.units.get_mut("etcd-backup-k8s.timer").expect("it");
-            "inactive".clone_into(&mut timer.active_state);
-            "disabled".clone_into(&mut timer.unit_file_state);
+            timer.active_state = ActiveState::Inactive;
+            timer.unit_file_state = UnitFileState::Disabled;
         };
         check(
             |_| {},

@@ -39,6 +39,7 @@ pub fn reloaded(view: &View) -> Option<&str> {
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
     use expect_test::expect;
+    use formats::unit_state::ActiveState;
 
     use super::*;
     use crate::{
@@ -97,7 +98,7 @@ mod tests {
             ready"#]]
         .assert_eq(&steps(|host| {
             let timer = host.units.get_mut("etcd-client-apiserver-renew.timer").expect("it");
-            "inactive".clone_into(&mut timer.active_state);
+            timer.active_state = ActiveState::Inactive;
         }));
     }
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use formats::role::Role;
+use formats::{
+    role::Role,
+    unit_state::{ActiveState, LoadState, UnitFileState},
+};
 use model::{Problem, Problems};
 
 use crate::{
@@ -113,9 +116,9 @@ fn service(user: &str) -> FileFact {
 
 fn unit(enabled: bool, executable: &str) -> UnitFact {
     UnitFact {
-        load_state: "loaded".to_owned(),
-        active_state: "active".to_owned(),
-        unit_file_state: if enabled { "enabled" } else { "disabled" }.to_owned(),
+        load_state: LoadState::Loaded,
+        active_state: ActiveState::Active,
+        unit_file_state: if enabled { UnitFileState::Enabled } else { UnitFileState::Disabled },
         active_since_ms: CREATED_MS + 1000,
         executable_sha256: executable.to_owned(),
         ..UnitFact::default()
@@ -319,7 +322,7 @@ pub(crate) fn lose(observed: &mut Observed, node: &str) {
 /// The member is stopped.
 pub(crate) fn stop(observed: &mut Observed, node: &str) {
     let unit = unit_mut(observed, node);
-    "inactive".clone_into(&mut unit.active_state);
+    unit.active_state = ActiveState::Inactive;
     unit.active_since_ms = 0;
     unit.executable_sha256.clear();
     unit.runs_as.clear();
@@ -329,7 +332,7 @@ pub(crate) fn stop(observed: &mut Observed, node: &str) {
 /// The member exits at every start, and systemd keeps restarting it.
 pub(crate) fn crash_loop(observed: &mut Observed, node: &str) {
     stop(observed, node);
-    "activating".clone_into(&mut unit_mut(observed, node).active_state);
+    unit_mut(observed, node).active_state = ActiveState::Activating;
 }
 
 /// The member is running but unresponsive.

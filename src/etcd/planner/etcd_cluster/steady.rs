@@ -29,6 +29,8 @@ pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> b
 
 #[cfg(test)]
 mod tests {
+    use formats::unit_state::{ActiveState, LoadState};
+
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, host_mut, lose, observed},
@@ -41,8 +43,8 @@ mod tests {
         let service = "step-renew-k8s-peer.service";
         let mut before = observed(&desired);
         let idle = UnitFact {
-            load_state: "loaded".to_owned(),
-            active_state: "inactive".to_owned(),
+            load_state: LoadState::Loaded,
+            active_state: ActiveState::Inactive,
             ..UnitFact::default()
         };
         host_mut(&mut before, "2").units.insert(service.to_owned(), idle.clone());
@@ -53,7 +55,7 @@ mod tests {
         };
         let is_same_while = |state: &str| {
             let running = UnitFact {
-                active_state: state.to_owned(),
+                active_state: ActiveState::parse(state),
                 active_since_ms: 1,
                 executable_sha256: "f00d".to_owned(),
                 runs_as: "root".to_owned(),

@@ -99,7 +99,7 @@ impl Cluster {
         let versions: BTreeSet<&str> = responding().map(|etcd| etcd.version.as_str()).collect();
         let alarms: BTreeSet<String> = raised(&ClusterState::new(desired, observed))
             .into_iter()
-            .map(|(_, kind)| kind)
+            .map(|(_, kind)| kind.to_string())
             .collect();
         let drift = all_drift(desired, observed);
         let database_bytes = responding().map(|etcd| etcd.database_size_bytes).max();

@@ -242,6 +242,7 @@ fn vulnerable_version(desired: &Desired) -> Option<Finding> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
+    use formats::unit_state::ActiveState;
 
     use super::*;
     use crate::{
@@ -326,7 +327,7 @@ mod tests {
     fn a_host_that_waits_for_its_turn_is_not_drained() {
         let findings = diagnosed(|observed| {
             let mut attempt = unit_mut(observed, "2").clone();
-            attempt.active_state = "activating".to_owned();
+            attempt.active_state = ActiveState::Activating;
             host_mut(observed, "2").units.insert(names::DRAIN_UNIT.to_owned(), attempt);
         });
         assert_eq!(findings, diagnosed(|_| {}));

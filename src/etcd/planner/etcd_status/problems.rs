@@ -1,5 +1,6 @@
 //! Finds the problems of a cluster and rates their severity.
 
+use formats::alarm::Alarm;
 use model::Problems;
 
 use super::{
@@ -113,11 +114,11 @@ fn unavailability(state: &ClusterState<'_>) -> Option<Symptom> {
 }
 
 fn alarms(state: &ClusterState<'_>) -> Vec<Symptom> {
-    let problem = |(id, alarm): (u64, String)| {
-        let meaning = match alarm.as_str() {
-            "NOSPACE" => ": the database is full and the cluster rejects writes",
-            "CORRUPT" => ": its data differs from that of the other members",
-            _ => "",
+    let problem = |(id, alarm): (u64, Alarm)| {
+        let meaning = match alarm {
+            Alarm::NoSpace => ": the database is full and the cluster rejects writes",
+            Alarm::Corrupt => ": its data differs from that of the other members",
+            Alarm::Other(_) => "",
         };
         let member = alarm_source(state, id);
         let sentence = format!("{member} raised a {alarm} alarm{meaning}");
@@ -178,7 +179,7 @@ mod tests {
             for node in ["1", "2", "3"] {
                 let etcd = etcd_mut(observed, node);
                 etcd.database_size_bytes = 2 << 30;
-                etcd.alarms = vec![(id, "NOSPACE".to_owned())];
+                etcd.alarms = vec![(id, Alarm::NoSpace)];
             }
         });
         assert_eq!(

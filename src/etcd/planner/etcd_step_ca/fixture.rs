@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use formats::unit_state::{ActiveState, UnitFileState};
 use model::{Problem, Problems};
 
 use super::{Certificates, Config, Desired, Manifest, Observed, directory, unit, unit_file};
@@ -120,7 +121,7 @@ pub(crate) fn lost() -> Observed {
 /// Stops step-ca.
 pub(crate) fn stop(host: &mut HostFacts) {
     let unit = host.units.values_mut().next().expect("a unit");
-    "inactive".clone_into(&mut unit.active_state);
+    unit.active_state = ActiveState::Inactive;
     unit.executable_sha256.clear();
     host.ca.as_mut().expect("a CA").healthy = false;
 }
@@ -160,7 +161,7 @@ pub(super) fn pair_hosts() -> [HostFacts; 2] {
     stop(&mut second);
     "machine-2".clone_into(&mut second.machine_id);
     let unit = second.units.values_mut().next().expect("a unit");
-    "disabled".clone_into(&mut unit.unit_file_state);
+    unit.unit_file_state = UnitFileState::Disabled;
     let manifest = &mut second.owner.as_mut().expect("an owner").manifest;
     *manifest = manifest.replace("\"signs\":true", "\"signs\":false");
     [first, second]

@@ -123,7 +123,7 @@ pub(crate) fn of_files(
         if let Some(fault) = fact.and_then(UnitFact::timer_fault) {
             found.push(Cause::Drift(format!("{unit} {fault}")));
         } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
-            let state = fact.map_or("missing", |fact| &fact.active_state);
+            let state = fact.map_or("missing", |fact| fact.active_state.as_str());
             found.push(Cause::Drift(format!("{unit} is {state}, or is not enabled")));
         }
     }
@@ -132,13 +132,16 @@ pub(crate) fn of_files(
 
 #[cfg(test)]
 mod tests {
+    use formats::unit_state::LoadState;
+
     use super::*;
     use crate::fixture::{bare, running};
 
     #[test]
     fn an_active_timer_that_cannot_fire_is_drift() {
         let drift = |load_state: &str, is_elapsed| {
-            let timer = UnitFact { load_state: load_state.to_owned(), is_elapsed, ..running() };
+            let timer =
+                UnitFact { load_state: LoadState::parse(load_state), is_elapsed, ..running() };
             let mut host = bare();
             host.units.insert("a.timer".to_owned(), timer);
             let found = of_files(&host, &[], &[], &["a.timer".to_owned()]).into_iter();

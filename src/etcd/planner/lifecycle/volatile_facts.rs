@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use formats::unit_state::ActiveState;
+
 use crate::{
     lifecycle::admission::OLDEST_SYSTEMD,
     name::NodeKey,
@@ -90,7 +92,7 @@ fn steady(host: &HostFacts) -> HostFacts {
 /// Resets a service that a timer starts to its state between two runs. Each refresh warns about a
 /// failed run from fresh facts.
 fn forget_run(service: &mut UnitFact) {
-    "inactive".clone_into(&mut service.active_state);
+    service.active_state = ActiveState::Inactive;
     service.active_since_ms = 0;
     service.executable_sha256.clear();
     service.runs_as.clear();

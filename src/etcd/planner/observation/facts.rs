@@ -4,7 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use formats::health::MemberHealth;
-use formats::health::Probe;
+use formats::{
+    alarm::Alarm,
+    health::Probe,
+    unit_state::{ActiveState, LoadState, UnitFileState},
+};
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
@@ -272,13 +276,11 @@ pub enum FileKind {
 
 /// A unit's state, in systemd's terms.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct UnitFact {
-    /// `loaded`, `not-found`, `masked`.
-    pub load_state: String,
-    /// `active`, `activating`, `inactive`, `failed`.
-    pub active_state: String,
-    /// `enabled`, `disabled`, `masked`.
-    pub unit_file_state: String,
+    pub load_state: LoadState,
+    pub active_state: ActiveState,
+    pub unit_file_state: UnitFileState,
     /// When it became active; 0 if it is inactive.
     pub active_since_ms: i64,
     /// SHA-256 of the main process's executable; empty if it does not run.
@@ -313,23 +315,22 @@ pub struct UnitFact {
 impl UnitFact {
     /// Whether it has finished starting.
     pub fn is_active(&self) -> bool {
-        self.active_state == "active"
+        self.active_state == ActiveState::Active
     }
 
     /// Whether it is running or starting.
     pub fn is_up(&self) -> bool {
-        matches!(self.active_state.as_str(), "active" | "activating" | "reloading")
+        self.active_state.is_up()
     }
 
-    /// Whether it must be stopped before its data is replaced. A service that exits by itself is
-    /// `deactivating` too, and systemd then restarts it.
+    /// Whether it must be stopped before its data is replaced.
     pub(crate) fn needs_stop(&self) -> bool {
-        self.is_up() || self.active_state == "deactivating"
+        !self.active_state.is_stopped()
     }
 
     /// Why a timer will not fire even if it is started, as the predicate of a sentence.
     pub(crate) fn timer_fault(&self) -> Option<String> {
-        if self.load_state != "loaded" {
+        if self.load_state != LoadState::Loaded {
             return Some(format!("is not loaded ({})", self.load_state));
         }
         self.is_elapsed.then(|| "has no next run".to_owned())
@@ -337,7 +338,7 @@ impl UnitFact {
 
     /// Whether it will be started at boot.
     pub fn is_enabled(&self) -> bool {
-        self.unit_file_state == "enabled"
+        self.unit_file_state == UnitFileState::Enabled
     }
 }
 
@@ -460,8 +461,8 @@ pub struct EtcdFact {
     /// raised.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_history: bool,
-    /// Alarms: member id and kind.
-    pub alarms: Vec<(u64, String)>,
+    /// The cluster's alarms, each with the ID of the member that raised it.
+    pub alarms: Vec<(u64, Alarm)>,
     /// Whether a linearizable read succeeded, which proves that it has quorum.
     pub linearizable: bool,
     /// Why etcd's RBAC denies membership changes to the helper's user; empty if it allows them.
@@ -471,13 +472,8 @@ pub struct EtcdFact {
     /// denied.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub presented_name: String,
-    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`,
-    /// or of etcd 3.4.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_authentication_off: bool,
-    /// Whether etcd confirmed that authentication is enabled.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_authentication_on: bool,
+    #[serde(flatten)]
+    pub authentication: Authentication,
     /// Not stored, because a rejected connection may also just close.
     #[serde(skip)]
     pub tls_fault: Option<TlsFault>,
@@ -497,10 +493,54 @@ impl EtcdFact {
         })
     }
 
+    /// Whether it reports that any member has raised this alarm.
+    pub(crate) fn has_alarm(&self, alarm: &Alarm) -> bool {
+        self.alarms.iter().any(|(_, raised)| raised == alarm)
+    }
+
     /// Whether etcd's authentication denies even the status request. Such a member may still be
     /// healthy.
     pub(crate) fn hides_status(&self) -> bool {
         !self.reachable && !self.denied.is_empty()
+    }
+}
+
+/// Whether etcd requires authentication.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredAuthentication", into = "StoredAuthentication")]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub enum Authentication {
+    Enabled,
+    Disabled,
+    /// The member did not answer, or was not asked. Only `admin_user` may ask, except in etcd 3.4.
+    #[default]
+    Unknown,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredAuthentication {
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_authentication_off: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_authentication_on: bool,
+}
+
+impl From<StoredAuthentication> for Authentication {
+    fn from(stored: StoredAuthentication) -> Self {
+        match (stored.is_authentication_on, stored.is_authentication_off) {
+            (true, _) => Self::Enabled,
+            (false, true) => Self::Disabled,
+            (false, false) => Self::Unknown,
+        }
+    }
+}
+
+impl From<Authentication> for StoredAuthentication {
+    fn from(state: Authentication) -> Self {
+        Self {
+            is_authentication_off: state == Authentication::Disabled,
+            is_authentication_on: state == Authentication::Enabled,
+        }
     }
 }
 

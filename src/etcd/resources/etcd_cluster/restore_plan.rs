@@ -11,6 +11,7 @@ use planner::{
     },
     etcd_status::units::size,
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    observation::facts::Authentication,
     timestamp::rfc3339,
 };
 use runtime::diagnostics::ToProblem as _;
@@ -233,7 +234,7 @@ fn describe(view: &View, found: &Backup, is_new: bool) -> String {
 fn restored_access(view: &View, found: &Backup, is_in_place: bool) -> RestoredAccess {
     let mut members = view.desired.nodes.keys().filter_map(|key| view.observed.member(key));
     RestoredAccess {
-        is_enabled_now: members.any(|etcd| etcd.is_authentication_on),
+        is_enabled_now: members.any(|etcd| etcd.authentication == Authentication::Enabled),
         is_in_place,
         saved_ms: found
             .saved

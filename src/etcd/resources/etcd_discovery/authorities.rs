@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use formats::unit_state::{ActiveState, UnitFileState};
 use host::{
     SshTarget,
     proto::{CaQuery, CertificateQuery, ObserveRequest},
@@ -212,8 +213,8 @@ async fn cas(
     let response = access.observe(target, request).await.ok()?;
     let found = response.units.into_iter().zip(response.cas).map(|(unit, ca)| UnmanagedCa {
         host: target.host.clone(),
-        is_running: unit.active_state == "active",
-        is_enabled: unit.unit_file_state == "enabled",
+        is_running: ActiveState::parse(&unit.active_state) == ActiveState::Active,
+        is_enabled: UnitFileState::parse(&unit.unit_file_state) == UnitFileState::Enabled,
         unit: unit.name,
         facts: facts::previous_ca(ca.previous.unwrap_or_default()),
     });

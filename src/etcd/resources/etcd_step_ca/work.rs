@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
+use formats::unit_state::ActiveState;
 use futures::future::join_all;
 use host::proto::{
     EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
@@ -280,7 +281,9 @@ impl CaWork<'_> {
         }
         let since = *held(&self.waiting).get_or_insert_with(Instant::now);
         let mut units = response.units.iter();
-        let limit = if units.any(|unit| unit.active_state == "active" && unit.restarts == 0) {
+        let limit = if units.any(|unit| {
+            ActiveState::parse(&unit.active_state) == ActiveState::Active && unit.restarts == 0
+        }) {
             SLOW_START_TIMEOUT
         } else {
             START_TIMEOUT

@@ -6,11 +6,15 @@ use std::{
     path::Path,
 };
 
+use formats::{
+    alarm::Alarm,
+    unit_state::{ActiveState, LoadState, SubState, UnitFileState},
+};
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
-    AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall, HostFacts,
-    JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict, PortFact, Process, SpaceFact,
-    TlsFault, UnitFact,
+    AccountFact, Authentication, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall,
+    HostFacts, JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict, PortFact, Process,
+    SpaceFact, TlsFault, UnitFact,
 };
 pub(crate) use planner::observation::observed::Facts;
 use planner::observation::{generation::Generation, previous_ca::PreviousCa};
@@ -56,8 +60,8 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         units: response
             .units
             .into_iter()
-            .filter(|unit| unit.load_state != "not-found")
             .map(unit)
+            .filter(|(_, unit)| unit.load_state != LoadState::NotFound)
             .collect(),
         certificates: response.certificates.into_iter().map(certificate).collect(),
         healthy_remote_voters: remote_readers(&response.etcd, MemberHealth::Healthy),
@@ -196,9 +200,9 @@ fn file(fact: proto::FileFact) -> Option<(String, FileFact)> {
 
 fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
     let unit = UnitFact {
-        load_state: fact.load_state,
-        active_state: fact.active_state,
-        unit_file_state: fact.unit_file_state,
+        load_state: LoadState::parse(&fact.load_state),
+        active_state: ActiveState::parse(&fact.active_state),
+        unit_file_state: UnitFileState::parse(&fact.unit_file_state),
         active_since_ms: fact.active_since_ms,
         executable_sha256: fact.executable_sha256,
         drop_ins: fact.drop_ins,
@@ -208,7 +212,7 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         reason: host::lines(&fact.reason).join("\n"),
         setup_error: host::lines(&fact.setup_error).join("; "),
         has_stale_data: fact.has_stale_data,
-        is_elapsed: fact.sub_state == "elapsed",
+        is_elapsed: SubState::parse(&fact.sub_state) == SubState::Elapsed,
     };
     (fact.name, unit)
 }
@@ -274,12 +278,19 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         downgrade_target: fact.downgrade_target,
         data_hash: fact.data_hash,
         has_history: fact.has_history,
-        alarms: fact.alarms.into_iter().map(|alarm| (alarm.member_id, alarm.kind)).collect(),
+        alarms: fact
+            .alarms
+            .into_iter()
+            .map(|alarm| (alarm.member_id, Alarm::parse(&alarm.kind)))
+            .collect(),
         linearizable: fact.linearizable,
         denied: fact.denied,
         presented_name: fact.presented_name,
-        is_authentication_off: fact.is_authentication_off,
-        is_authentication_on: fact.is_authentication_on,
+        authentication: match fact.has_authentication {
+            Some(true) => Authentication::Enabled,
+            Some(false) => Authentication::Disabled,
+            None => Authentication::Unknown,
+        },
     }
 }
 

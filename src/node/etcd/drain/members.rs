@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::{member, name::Name};
+use formats::{member, name::Name, unit_state::UnitFileState};
 
 use crate::{
     etcd::local,
@@ -72,7 +72,7 @@ impl Member {
 
     /// A member that cannot be inspected counts as running.
     pub(super) fn is_up(&self) -> Result<bool, Failed> {
-        Ok(self.query.is_none() || unit::is_up(&unit::one(&self.unit())?))
+        Ok(self.query.is_none() || unit::needs_stop(&unit::one(&self.unit())?))
     }
 
     /// Takes the lock that an apply holds on every host of the cluster.
@@ -93,6 +93,10 @@ impl Member {
     /// while an apply has the lock, because that may have stopped it on purpose.
     pub(super) fn resume(&self, root: &Root) -> Result<(), Failed> {
         let _lock = self.lock(root, "etcd-node resume")?;
-        if unit::one(&self.unit())?.unit_file_state == "enabled" { self.start() } else { Ok(()) }
+        if unit::file_state(&unit::one(&self.unit())?) == UnitFileState::Enabled {
+            self.start()
+        } else {
+            Ok(())
+        }
     }
 }

@@ -15,7 +15,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use formats::member::{DRAIN_UNIT as UNIT, RESUME_COMMAND};
+use formats::{
+    member::{DRAIN_UNIT as UNIT, RESUME_COMMAND},
+    unit_state::ActiveState,
+};
 use tokio::time::sleep;
 
 use self::{
@@ -83,7 +86,7 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
         return Ok(Outcome::Drained(NO_MEMBER.to_owned()));
     }
     let _only_command = exclude_other_commands(root)?;
-    let mut is_drained = unit::one(UNIT)?.active_state == "active";
+    let mut is_drained = unit::state(&unit::one(UNIT)?) == ActiveState::Active;
     for member in &members {
         is_drained &= !member.is_up()?;
     }
@@ -197,7 +200,7 @@ fn end_drain(root: &Root) -> Result<Vec<Member>, Failed> {
 fn exclude_other_commands(root: &Root) -> Result<lock::Lock, Failed> {
     let lock = lock::take(root, "drain", "another etcd-node drain or resume", ATTEMPT_TIMEOUT)?;
     // The unit's own timeout ends this.
-    while unit::one(UNIT)?.active_state == "activating" {
+    while unit::state(&unit::one(UNIT)?) == ActiveState::Activating {
         lock::pause();
     }
     Ok(lock)
@@ -206,7 +209,7 @@ fn exclude_other_commands(root: &Root) -> Result<lock::Lock, Failed> {
 fn end_unit() -> Result<(), Failed> {
     // This fails if the unit ends by itself meanwhile.
     let stopped = unit::apply_verb(UNIT, Verb::Stop, false, ATTEMPT_TIMEOUT);
-    if unit::is_up(&unit::one(UNIT)?) { stopped.map(drop) } else { Ok(()) }
+    if unit::needs_stop(&unit::one(UNIT)?) { stopped.map(drop) } else { Ok(()) }
 }
 
 fn log(root: &Root, call: &str, report: String) -> String {

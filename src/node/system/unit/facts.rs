@@ -8,6 +8,8 @@ use std::{
     sync::Arc,
 };
 
+use formats::unit_state::ActiveState;
+
 use super::{Batch, check_name};
 use crate::{
     clock,
@@ -72,7 +74,12 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
         block.lines().filter_map(|line| line.split_once('=')).collect();
     let get = |key: &str| values.get(key).copied().unwrap_or_default();
     let text = |key: &str| get(key).to_owned();
-    let is_active = matches!(get("ActiveState"), "active" | "reloading");
+    let state = match ActiveState::parse(get("ActiveState")) {
+        // A pending job of a stopped unit can only be a start.
+        state if state.is_stopped() && !matches!(get("Job"), "" | "0") => ActiveState::Activating,
+        state => state,
+    };
+    let is_active = matches!(state, ActiveState::Active | ActiveState::Reloading);
     let next_real_ms = clock::from_systemd(get("NextElapseUSecRealtime"));
     let next_elapse_ms = match clock::span_us(get("NextElapseUSecMonotonic")) {
         _ if next_real_ms != 0 => next_real_ms,
@@ -85,11 +92,7 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
     UnitFact {
         name: name.to_owned(),
         load_state: text("LoadState"),
-        active_state: match (get("ActiveState"), get("Job")) {
-            // A pending job of a stopped unit can only be a start.
-            ("inactive" | "failed", job) if !matches!(job, "" | "0") => "activating".to_owned(),
-            (state, _) => state.to_owned(),
-        },
+        active_state: state.to_string(),
         sub_state: text("SubState"),
         unit_file_state: text("UnitFileState"),
         result: text("Result"),

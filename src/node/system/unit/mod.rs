@@ -30,6 +30,7 @@ use crate::{
 use batch::Batch;
 pub(crate) use dependents::dependents;
 pub(crate) use facts::{facts, properties};
+use formats::unit_state::{ActiveState, LoadState, SubState, UnitFileState};
 pub(crate) use stop::end_member;
 
 /// The default timeout of a job. Members have 90 s to stop.
@@ -126,31 +127,38 @@ pub(crate) fn one(unit: &str) -> Result<UnitFact, Failed> {
         .ok_or_else(|| Failed::internal(unit, "systemctl show returned nothing"))
 }
 
-/// Whether a unit is running, starting or stopping.
-pub(crate) fn is_up(fact: &UnitFact) -> bool {
-    matches!(fact.active_state.as_str(), "active" | "activating" | "reloading" | "deactivating")
-        || fact.main_pid != 0
+pub(crate) fn state(fact: &UnitFact) -> ActiveState {
+    ActiveState::parse(&fact.active_state)
 }
 
-/// Whether a unit is a timer that will not fire, even if it is active. While its service runs, a
-/// timer has no next run either, but its state is "running".
+pub(crate) fn file_state(fact: &UnitFact) -> UnitFileState {
+    UnitFileState::parse(&fact.unit_file_state)
+}
+
+pub(crate) fn is_loaded(fact: &UnitFact) -> bool {
+    LoadState::parse(&fact.load_state) == LoadState::Loaded
+}
+
+/// Whether a unit may have a process, or get one without being started.
+pub(crate) fn needs_stop(fact: &UnitFact) -> bool {
+    !state(fact).is_stopped() || fact.main_pid != 0
+}
+
+/// Whether a unit is a timer that will not fire, even if it is active.
 fn is_broken_timer(fact: &UnitFact) -> bool {
     has_extension(&fact.name, "timer")
-        && (fact.sub_state == "elapsed" || fact.load_state != "loaded")
+        && (SubState::parse(&fact.sub_state) == SubState::Elapsed || !is_loaded(fact))
 }
 
 /// Whether a verb would change anything.
 fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
-    let is_active = before.active_state == "active";
-    let starts = matches!(before.active_state.as_str(), "active" | "activating" | "reloading");
-    // Other states, such as "static", belong to units that cannot be enabled.
-    let is_enabled = before.unit_file_state == "enabled";
     match verb {
         Verb::Start if is_broken_timer(before) => true,
-        Verb::Start => !(is_active || (no_block && starts)),
-        Verb::Stop => is_up(before),
-        Verb::Enable => !is_enabled,
-        Verb::Disable => is_enabled || before.unit_file_state == "enabled-runtime",
+        Verb::Start if no_block => !state(before).is_up(),
+        Verb::Start => state(before) != ActiveState::Active,
+        Verb::Stop => needs_stop(before),
+        Verb::Enable => file_state(before) != UnitFileState::Enabled,
+        Verb::Disable => file_state(before).is_enabled_now(),
         Verb::Restart | Verb::Reload => true,
     }
 }
@@ -158,7 +166,7 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
 /// Whether to reset the unit's start counter first. Only a unit that systemd has in memory has one.
 fn needs_reset_failed(verb: Verb, before: &UnitFact) -> bool {
     let starts = matches!(verb, Verb::Start | Verb::Restart);
-    starts && (before.active_state != "inactive" || before.restarts > 0)
+    starts && (state(before) != ActiveState::Inactive || before.restarts > 0)
 }
 
 /// Applies a verb, if it is needed. With `no_block`, returns as soon as the job is queued.
@@ -182,7 +190,7 @@ fn apply_verb_since(
     limit: Duration,
     since_ms: i64,
 ) -> Result<Outcome, Failed> {
-    if verb == Verb::Start && before.active_state == "deactivating" {
+    if verb == Verb::Start && state(&before) == ActiveState::Deactivating {
         stop::wait(unit, before.main_pid)?;
         before = one(unit)?;
     }
@@ -191,7 +199,7 @@ fn apply_verb_since(
     }
     let starts = matches!(verb, Verb::Start | Verb::Restart);
     // An operator may have fixed a drop-in. systemd tracks that only for units that it could load.
-    if starts && (before.needs_reload || before.load_state != "loaded") {
+    if starts && (before.needs_reload || !is_loaded(&before)) {
         reload()?;
     }
     if needs_reset_failed(verb, &before) {
@@ -289,7 +297,7 @@ fn check_scheduled(timer: &UnitFact) -> Result<(), Failed> {
 /// Fills in why the units in `names` are not running, from their journals.
 pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
     for fact in facts {
-        let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
+        let is_down = matches!(state(fact), ActiveState::Activating | ActiveState::Failed);
         if is_down && names.contains(&fact.name) {
             let setup_error = start_failure::setup_error(&fact.name);
             let log = journal(&fact.name, 0);

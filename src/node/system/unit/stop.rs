@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use formats::unit_state::ActiveState;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::facts::facts;
@@ -50,7 +51,9 @@ pub(super) fn wait(unit: &str, pid: u32) -> Result<(), Failed> {
     let deadline = Instant::now() + TIMEOUT;
     let has_exited = exits_within(pid, TIMEOUT);
     while !has_exited
-        || facts(&[unit.to_owned()])?.iter().any(|fact| fact.active_state == "deactivating")
+        || facts(&[unit.to_owned()])?
+            .iter()
+            .any(|fact| super::state(fact) == ActiveState::Deactivating)
     {
         if Instant::now() >= deadline {
             let message = format!("{unit} has been stopping for {} s", TIMEOUT.as_secs());

@@ -263,7 +263,7 @@ mod tests {
     use crate::observation::observed::Planned;
     use std::collections::BTreeSet;
 
-    use formats::role::Role;
+    use formats::{alarm::Alarm, role::Role};
 
     use super::*;
     use crate::etcd_cluster::{
@@ -453,7 +453,7 @@ mod tests {
         let mut facts = observed(&desired);
         stop(&mut facts, "3");
         for etcd in facts.answers_mut().filter(|etcd| etcd.reachable) {
-            etcd.alarms = vec![(etcd.member_id, "NOSPACE".to_owned())];
+            etcd.alarms = vec![(etcd.member_id, Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
         }

@@ -1,5 +1,7 @@
 //! Host prerequisites of a member: the user, directories, binaries and enabled units.
 
+use formats::unit_state::UnitFileState;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -146,9 +148,9 @@ pub(super) fn enabled(
             continue;
         };
         if !fact.is_enabled() {
-            let state = match fact.unit_file_state.as_str() {
-                "" => "not enabled",
-                state => state,
+            let state = match &fact.unit_file_state {
+                UnitFileState::NoFile => "not enabled",
+                state => state.as_str(),
             };
             found.push(drifted(format!("unit {name} is {state}"), Remedy::Enable));
         }

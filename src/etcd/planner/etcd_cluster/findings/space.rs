@@ -1,6 +1,8 @@
 //! Keeps databases below their quota, and disarms the NOSPACE alarm, during which etcd refuses
 //! writes.
 
+use formats::alarm::Alarm;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -56,7 +58,7 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     let etcd = state.member(key)?;
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
     let mut alarms = raised(state);
-    alarms.retain(|(_, kind)| kind == "NOSPACE");
+    alarms.retain(|(_, kind)| *kind == Alarm::NoSpace);
     let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
     if !has_room(size) {
         // A member updates its figure at its next commit, which the alarm can postpone
@@ -106,7 +108,7 @@ mod tests {
         let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
             let etcd = etcd_mut(&mut facts, node);
-            etcd.alarms = vec![(id(&key("2")), "NOSPACE".to_owned())];
+            etcd.alarms = vec![(id(&key("2")), Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (file << 20, used << 20);
         }
         (desired, facts)

@@ -5,7 +5,11 @@
 //! configuration, and derives its findings from these facts. An apply observes the hosts instead,
 //! so no safety decision depends on them.
 
-use formats::{quorum::Quorum, role::Role};
+use formats::{
+    quorum::Quorum,
+    role::Role,
+    unit_state::{ActiveState, LoadState, UnitFileState},
+};
 use semver::Version;
 
 use crate::{
@@ -227,9 +231,9 @@ fn write_files(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
 
 fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
     let unit = UnitFact {
-        load_state: "loaded".to_owned(),
-        active_state: "active".to_owned(),
-        unit_file_state: "enabled".to_owned(),
+        load_state: LoadState::Loaded,
+        active_state: ActiveState::Active,
+        unit_file_state: UnitFileState::Enabled,
         user: stage.user.clone(),
         runs_as: stage.user.clone(),
         ..UnitFact::default()

@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use formats::alarm::Alarm;
+
 use crate::{
-    etcd_cluster::{
-        lint::evidence::{Evidence, reports_alarm},
-        state::inputs::membership::Standing,
-    },
+    etcd_cluster::{lint::evidence::Evidence, state::inputs::membership::Standing},
     name::NodeKey,
 };
 
@@ -27,7 +26,7 @@ pub(super) fn start(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'stati
 
 pub(super) fn compact(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
     let response = evidence.observed.member(node);
-    let is_full = response.is_some_and(|etcd| reports_alarm(etcd, "NOSPACE"));
+    let is_full = response.is_some_and(|etcd| etcd.has_alarm(&Alarm::NoSpace));
     (!is_full).then_some("history is discarded only to clear a NOSPACE alarm")
 }
 

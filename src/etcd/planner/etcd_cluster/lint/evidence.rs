@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::quorum::Quorum;
+use formats::{alarm::Alarm, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{
@@ -93,14 +93,10 @@ impl<'a> Evidence<'a> {
     }
 
     pub(super) fn has_corrupt_alarm(self) -> bool {
-        self.responses().any(|etcd| reports_alarm(etcd, "CORRUPT"))
+        self.responses().any(|etcd| etcd.has_alarm(&Alarm::Corrupt))
     }
 }
 
 pub(super) fn has_quorum(etcd: &EtcdFact) -> bool {
     etcd.linearizable && !etcd.is_learner && etcd.leader_id != 0
-}
-
-pub(super) fn reports_alarm(etcd: &EtcdFact, alarm: &str) -> bool {
-    etcd.alarms.iter().any(|(_, kind)| kind == alarm)
 }

@@ -1,3 +1,5 @@
+use formats::alarm::Alarm;
+
 use super::*;
 use crate::etcd_cluster::{
     change::ca_rotation::QuorumExceptions,
@@ -364,7 +366,7 @@ fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
         for (node, hash) in ["1", "2", "3"].into_iter().zip(hashes) {
             let etcd = etcd_mut(&mut facts, node);
             hash.clone_into(&mut etcd.data_hash);
-            etcd.alarms = vec![(0, "CORRUPT".to_owned())];
+            etcd.alarms = vec![(0, Alarm::Corrupt)];
         }
         rule(&desired(3), &facts, step).is_none()
     };

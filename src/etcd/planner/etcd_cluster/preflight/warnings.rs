@@ -1,6 +1,6 @@
 //! Warnings about conditions that need an operator's attention.
 
-use formats::{quorum::Quorum, role::Role};
+use formats::{alarm::Alarm, quorum::Quorum, role::Role, unit_state::ActiveState};
 use model::{Path, Problems};
 use planning::text::sentence;
 
@@ -81,7 +81,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
         }
         for (role, stem) in Role::ALL.iter().zip(&renewals) {
             let unit = host.units.get(&format!("{stem}.service"));
-            if unit.is_some_and(|unit| unit.active_state == "failed") {
+            if unit.is_some_and(|unit| unit.active_state == ActiveState::Failed) {
                 problems
                     .warning(
                         Path::NONE,
@@ -250,21 +250,21 @@ fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
 fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     for (id, kind) in raised(state) {
         let who = alarm_source(state, id);
-        let (cause, hint) = match kind.as_str() {
-            "NOSPACE" => (
+        let (cause, hint) = match kind {
+            Alarm::NoSpace => (
                 "The database has reached its quota, and the cluster rejects all writes except \
                  deletions.",
                 "Apply. The apply compacts the history if necessary, defragments the members and \
                  disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete \
                  keys, and apply again.",
             ),
-            "CORRUPT" => (
+            Alarm::Corrupt => (
                 "The members' data is inconsistent, and the cluster rejects writes.",
                 "If all members respond and a quorum of them has the same data, an apply rebuilds \
                  the others. Otherwise, see \"A member has corrupt data\" in the guide \"Disaster \
                  recovery\".",
             ),
-            _ => {
+            Alarm::Other(_) => {
                 ("This provider does not know that alarm.", "Run `etcdctl alarm list` for details.")
             }
         };
@@ -352,7 +352,7 @@ mod tests {
         let alarm = |observed: &mut Observed| {
             let id = etcd_mut(observed, "2").member_id;
             for key in ["1", "2", "3"] {
-                etcd_mut(observed, key).alarms = vec![(id, "NOSPACE".to_owned())];
+                etcd_mut(observed, key).alarms = vec![(id, Alarm::NoSpace)];
             }
         };
         check(
@@ -420,7 +420,7 @@ mod tests {
     #[test]
     fn warns_about_a_failed_renewal() {
         let failed = |observed: &mut Observed| {
-            let unit = UnitFact { active_state: "failed".to_owned(), ..UnitFact::default() };
+            let unit = UnitFact { active_state: ActiveState::Failed, ..UnitFact::default() };
             let name = "step-renew-k8s-peer.service".to_owned();
             host_mut(observed, "2").units.insert(name, unit);
         };

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::quorum::Quorum;
+use formats::{alarm::Alarm, quorum::Quorum};
 use semver::Version;
 
 use crate::{
@@ -109,7 +109,7 @@ impl<'a> ClusterState<'a> {
             Step::DisarmCorrupt { .. } => {
                 let mut observed = Observed::clone(&self.observed);
                 for etcd in observed.answers_mut() {
-                    etcd.alarms.retain(|(_, kind)| kind != "CORRUPT");
+                    etcd.alarms.retain(|(_, kind)| *kind != Alarm::Corrupt);
                 }
                 self.with_facts(observed)
             }

@@ -4,6 +4,8 @@
 //! the data of a quorum is authoritative. The other members are removed, the alarm is disarmed, and
 //! they rejoin. Their data is moved aside.
 
+use formats::alarm::Alarm;
+
 use crate::{
     etcd_cluster::{
         state::{
@@ -13,8 +15,6 @@ use crate::{
     },
     name::NodeKey,
 };
-
-const ALARM: &str = "CORRUPT";
 
 /// Which members have the authoritative data.
 pub(crate) struct Verdict<'a> {
@@ -27,7 +27,7 @@ pub(crate) struct Verdict<'a> {
 /// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data
 /// cannot be checked.
 pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
-    if !raised(state).iter().any(|(_, kind)| kind == ALARM)
+    if !raised(state).iter().any(|(_, kind)| *kind == Alarm::Corrupt)
         || !state.unknown_members().is_empty()
         || denied(state).is_some()
     {
@@ -97,7 +97,7 @@ mod tests {
         let mut facts = observed(&cluster);
         for (key, hash) in cluster.nodes.keys().zip(hashes) {
             let etcd = etcd_mut(&mut facts, key.as_str());
-            etcd.alarms = vec![(0, "CORRUPT".to_owned())];
+            etcd.alarms = vec![(0, super::Alarm::Corrupt)];
             etcd.data_hash = (*hash).to_owned();
         }
         planned(&cluster, &facts)

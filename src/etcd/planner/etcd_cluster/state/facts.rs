@@ -53,7 +53,7 @@ impl<'a> ClusterState<'a> {
         let unit = self.host(key).and_then(|host| host.units.get(formats::member::DRAIN_UNIT));
         let mut drop_ins = self.unit(key).into_iter().flat_map(|unit| &unit.drop_ins);
         // While the unit is activating, the drain may still be refused.
-        unit.is_some_and(|unit| unit.active_state == "active")
+        unit.is_some_and(UnitFact::is_active)
             || drop_ins.any(|path| path.ends_with(formats::member::DRAIN_DROP_IN))
     }
 

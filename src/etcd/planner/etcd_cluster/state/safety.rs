@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::quorum::Quorum;
+use formats::{alarm::Alarm, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{
@@ -155,7 +155,7 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
     if views.len() > 1 {
         return Err(Unsafe::Split);
     }
-    if state.statuses().any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT")) {
+    if state.statuses().any(|etcd| etcd.has_alarm(&Alarm::Corrupt)) {
         return Err(Unsafe::Corrupt);
     }
     Ok(())

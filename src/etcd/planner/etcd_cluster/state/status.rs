@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{health::MemberHealth, quorum::Quorum};
+use formats::{alarm::Alarm, health::MemberHealth, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{
@@ -93,7 +93,7 @@ fn alarms(state: &ClusterState<'_>) -> Vec<String> {
 }
 
 /// The active alarms by member ID, deduplicated because every member reports all of them.
-pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, String)> {
+pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, Alarm)> {
     state.statuses().flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
@@ -184,7 +184,7 @@ mod tests {
         let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
             let alarms = &mut etcd_mut(&mut facts, node).alarms;
-            alarms.push((id(&key("2")), "NOSPACE".to_owned()));
+            alarms.push((id(&key("2")), Alarm::NoSpace));
         }
         assert_eq!(
             status(&ClusterState::new(&desired, &facts)),

@@ -1,4 +1,5 @@
 use expect_test::{Expect, expect};
+use formats::unit_state::UnitFileState;
 
 use crate::{
     etcd_step_ca::{
@@ -249,7 +250,7 @@ fn repairs_units() {
     );
     let disabled = |host: &mut HostFacts| {
         let unit = host.units.values_mut().next().expect("a unit");
-        "disabled".clone_into(&mut unit.unit_file_state);
+        unit.unit_file_state = UnitFileState::Disabled;
     };
     check(
         disabled,

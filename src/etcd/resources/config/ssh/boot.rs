@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use formats::unit_state::{ActiveState, UnitFileState};
 use futures::future::join_all;
 use host::{
     SshTarget,
@@ -101,9 +102,9 @@ async fn check(context: &Context, target: &SshTarget, is_booting: bool) -> Optio
 fn obstacle(facts: &ObserveResponse, is_booting: bool) -> Option<&'static str> {
     let exists =
         |path| facts.files.iter().any(|file| file.path == path && file.kind() != Kind::Absent);
-    let will_finish = facts.units.iter().any(|unit| {
-        unit.active_state == "activating"
-            || (unit.active_state == "inactive" && unit.unit_file_state.starts_with("enabled"))
+    let will_finish = facts.units.iter().any(|unit| match ActiveState::parse(&unit.active_state) {
+        ActiveState::Inactive => UnitFileState::parse(&unit.unit_file_state).is_enabled_now(),
+        state => state == ActiveState::Activating,
     });
     if exists(STARTED) && !exists(FINISHED) && will_finish {
         return Some("cloud-init is still running");

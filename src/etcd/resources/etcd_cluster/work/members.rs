@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use formats::unit_state::ActiveState;
 use futures::future::join_all;
 use host::proto::{
     AddLearnerRequest, ControlUnitRequest, EtcdQuery, MemberRequest, ObserveRequest,
@@ -58,8 +59,8 @@ const LEARNER_NOT_READY: &str = "in sync with leader";
 
 /// systemd restarts a member that exited, but not one that it refused to start.
 fn is_down(unit: &UnitFact) -> bool {
-    unit.active_state == "inactive"
-        || (unit.restarts >= MAX_CRASHES && unit.active_state != "active")
+    let state = ActiveState::parse(&unit.active_state);
+    state == ActiveState::Inactive || (unit.restarts >= MAX_CRASHES && state != ActiveState::Active)
 }
 
 impl ClusterWork<'_> {

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use formats::unit_state::SubState;
 use futures::future::join_all;
 use host::proto::{PeerPortState, UnitFact};
 use planner::name::NodeKey;
@@ -28,9 +29,8 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// Interval between probes of the peer port.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Whether systemd waits for the unit to become ready, as opposed to waiting to restart it.
 fn is_starting(unit: &UnitFact) -> bool {
-    unit.sub_state.starts_with("start")
+    SubState::parse(&unit.sub_state).is_starting()
 }
 
 impl ClusterWork<'_> {

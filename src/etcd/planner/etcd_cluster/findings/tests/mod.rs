@@ -2,6 +2,7 @@ mod certificate_drift;
 mod host_drift;
 
 use expect_test::{Expect, expect};
+use formats::unit_state::{ActiveState, UnitFileState};
 
 use super::*;
 use crate::{
@@ -175,14 +176,14 @@ fn finds_units() {
         &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped"],
     );
     let disabled = |observed: &mut Observed| {
-        "disabled".clone_into(&mut unit_mut(observed, "2").unit_file_state);
+        unit_mut(observed, "2").unit_file_state = UnitFileState::Disabled;
     };
     check(disabled, &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is disabled"]);
     let timer = |observed: &mut Observed| {
         let units = &mut host_mut(observed, "2").units;
         let timer = units.get_mut("step-renew-k8s-peer.timer").expect("a timer");
-        timer.unit_file_state.clear();
-        "inactive".clone_into(&mut timer.active_state);
+        timer.unit_file_state = UnitFileState::NoFile;
+        timer.active_state = ActiveState::Inactive;
     };
     check(
         timer,

@@ -1,4 +1,5 @@
 use expect_test::expect;
+use formats::unit_state::UnitFileState;
 
 use super::*;
 use crate::{
@@ -101,7 +102,7 @@ fn drift_is_not_repaired() {
     for operation in [Operation::Restart, Operation::Defragment, Operation::Compact] {
         let (performing, mut facts) = three(operation);
         let without_drift = planned(&performing, &facts);
-        unit_mut(&mut facts, "2").unit_file_state = "disabled".to_owned();
+        unit_mut(&mut facts, "2").unit_file_state = UnitFileState::Disabled;
         if operation != Operation::Restart {
             edit_configuration(&performing, &mut facts);
         }

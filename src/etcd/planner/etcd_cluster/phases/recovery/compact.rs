@@ -20,6 +20,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 #[cfg(test)]
 mod tests {
+    use formats::alarm::Alarm;
+
     use crate::{
         etcd_cluster::{
             fixture::{desired, etcd_mut, id, key, observed},
@@ -34,7 +36,7 @@ mod tests {
         let mut observed = observed(&desired(3));
         for (node, used) in ["1", "2", "3"].into_iter().zip(used) {
             let etcd = etcd_mut(&mut observed, node);
-            etcd.alarms = vec![(id(&key("2")), "NOSPACE".to_owned())];
+            etcd.alarms = vec![(id(&key("2")), Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, used << 20);
             etcd.has_history = has_history;
         }

@@ -3,13 +3,16 @@
 
 use model::Problems;
 
-use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};
+use crate::{
+    etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState},
+    observation::facts::Authentication,
+};
 
 pub(crate) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
     let mut members = before.nodes.keys().filter_map(|key| state.member(key));
     if before.is_root()
         && state.desired.admin_user.is_none()
-        && !members.any(|etcd| etcd.is_authentication_off)
+        && !members.any(|etcd| etcd.authentication == Authentication::Disabled)
     {
         problems
             .error(
@@ -79,7 +82,7 @@ mod tests {
             problems.has_errors()
         };
         assert!(is_refused(&facts));
-        etcd_mut(&mut facts, "2").is_authentication_off = true;
+        etcd_mut(&mut facts, "2").authentication = Authentication::Disabled;
         assert!(!is_refused(&facts));
     }
 }

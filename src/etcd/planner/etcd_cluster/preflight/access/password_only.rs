@@ -13,6 +13,7 @@ use crate::{
         state::cluster::ClusterState,
     },
     name::NodeKey,
+    observation::facts::Authentication,
 };
 
 /// Refuses a creation or a change that could open the client port of a cluster without
@@ -76,7 +77,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
     if is_open(state) {
         return enable_first(format!("authentication is disabled in cluster {name}"));
     }
-    if !state.statuses().any(|etcd| etcd.is_authentication_on) {
+    if !state.statuses().any(|etcd| etcd.authentication == Authentication::Enabled) {
         return enable_first(format!(
             "no member of cluster {name} confirms that authentication is enabled"
         ));
@@ -102,7 +103,7 @@ pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
         text.is_some_and(is_password_only)
     };
     (state.desired.is_password_only || state.nodes().any(has_mode))
-        && members.any(|etcd| etcd.is_authentication_off)
+        && members.any(|etcd| etcd.authentication == Authentication::Disabled)
 }
 
 /// Refuses a snapshot that would open the client port. A snapshot that has authentication also has

@@ -188,6 +188,8 @@ impl Observed {
 
 #[cfg(test)]
 mod tests {
+    use formats::alarm::Alarm;
+
     use super::*;
     use crate::etcd_cluster::fixture::{
         config, desired, etcd_mut, host_mut, key, lose, observed, read, silence, unlist,
@@ -218,7 +220,7 @@ mod tests {
         let changes: [fn(&mut EtcdFact); 3] = [
             |etcd| etcd.members.clear(),
             |etcd| etcd.error = "alarms: timed out".to_owned(),
-            |etcd| etcd.alarms = vec![(0, "CORRUPT".to_owned())],
+            |etcd| etcd.alarms = vec![(0, Alarm::Corrupt)],
         ];
         for change in changes {
             let mut facts = observed(&desired(1));

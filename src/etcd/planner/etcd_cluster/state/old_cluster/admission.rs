@@ -14,7 +14,7 @@ use crate::{
             quota::{is_nearly_full, mebibytes},
         },
     },
-    observation::facts::{EtcdFact, MemberFact, TlsFault},
+    observation::facts::{Authentication, EtcdFact, MemberFact, TlsFault},
 };
 
 const RESTART: &str = "Then restart them one at a time";
@@ -151,7 +151,7 @@ fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String>
         return None;
     }
     let runs = format!("the member at {endpoint} runs etcd {}", etcd.version);
-    if etcd.is_authentication_on || !etcd.denied.is_empty() {
+    if etcd.authentication == Authentication::Enabled || !etcd.denied.is_empty() {
         return Some(format!(
             "{runs} with authentication, which etcd does not support beside 3.5 members. Run \
              `etcdctl auth disable`, which keeps all users and roles but gives every client full \
@@ -159,7 +159,7 @@ fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String>
              {BY_SNAPSHOT} instead"
         ));
     }
-    (!etcd.is_authentication_off).then(|| {
+    (etcd.authentication != Authentication::Disabled).then(|| {
         format!("{runs}, and did not report whether authentication is enabled. Apply again")
     })
 }

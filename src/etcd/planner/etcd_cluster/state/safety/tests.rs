@@ -1,3 +1,5 @@
+use formats::alarm::Alarm;
+
 use super::*;
 use crate::{
     etcd_cluster::{
@@ -152,7 +154,7 @@ fn corrupt_data_stops_everything() {
     let alarm = |kind: &'static str| {
         move |observed: &mut Observed| {
             let alarms = &mut etcd_mut(observed, "2").alarms;
-            alarms.push((id(&key("3")), kind.to_owned()));
+            alarms.push((id(&key("3")), Alarm::parse(kind)));
         }
     };
     assert_eq!(check(3, alarm("CORRUPT")), "corrupt");

@@ -1,4 +1,5 @@
 use expect_test::{Expect, expect};
+use formats::unit_state::ActiveState;
 
 use super::*;
 use crate::{
@@ -153,7 +154,7 @@ fn a_removed_member_that_is_exiting_is_stopped_before_systemd_restarts_it() {
     let exiting = |_: &Desired, observed: &mut Observed| {
         unlist(observed, "2");
         stop(observed, "2");
-        "deactivating".clone_into(&mut unit_mut(observed, "2").active_state);
+        unit_mut(observed, "2").active_state = ActiveState::Deactivating;
     };
     check(
         3,
@@ -218,7 +219,7 @@ fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
     let misled = |desired: &Desired, observed: &mut Observed| {
         learner(observed, "2", false);
         lose_data(desired, observed, "2");
-        "activating".clone_into(&mut unit_mut(observed, "2").active_state);
+        unit_mut(observed, "2").active_state = ActiveState::Activating;
     };
     check(
         3,

@@ -1,6 +1,9 @@
 //! Admission of the old cluster, and the join.
 
+use formats::alarm::Alarm;
+
 use super::*;
+use crate::observation::facts::Authentication;
 
 #[test]
 fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
@@ -39,7 +42,7 @@ fn an_unsuitable_cluster_is_not_joined() {
         |etcd| etcd.version = "3.3.27".to_owned(),
         |etcd| etcd.version = "3.6.16".to_owned(),
         |etcd| etcd.denied = "permission denied".to_owned(),
-        |etcd| etcd.alarms = vec![(1, "NOSPACE".to_owned())],
+        |etcd| etcd.alarms = vec![(1, Alarm::NoSpace)],
         |etcd| etcd.database_size_bytes = 3 << 30,
         |etcd| etcd.cluster_id += 1,
         |etcd| etcd.member_id = OLD[0],
@@ -69,8 +72,8 @@ fn an_unsuitable_cluster_is_not_joined() {
 fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
     type Edit = fn(&mut EtcdFact);
     let cases: [(&str, Edit); 7] = [
-        ("3.4.23", |etcd| etcd.is_authentication_off = true),
-        ("3.4.45", |etcd| etcd.is_authentication_on = true),
+        ("3.4.23", |etcd| etcd.authentication = Authentication::Disabled),
+        ("3.4.45", |etcd| etcd.authentication = Authentication::Enabled),
         ("3.4.23", |etcd| {
             etcd.denied = "permission denied".to_owned();
         }),

@@ -13,7 +13,10 @@ use crate::{
         step::Step,
     },
     fixture::written,
-    observation::{facts::FileFact, observed::Observed},
+    observation::{
+        facts::{Authentication, FileFact},
+        observed::Observed,
+    },
 };
 
 const NODES: [&str; 3] = ["1", "2", "3"];
@@ -45,7 +48,7 @@ fn give_key(facts: &mut Observed, node: &str, content: &str) {
 fn running(desired: &Desired) -> Observed {
     let mut facts = observed(desired);
     for node in NODES {
-        etcd_mut(&mut facts, node).is_authentication_on = true;
+        etcd_mut(&mut facts, node).authentication = Authentication::Enabled;
         if desired.is_password_only {
             give_key(&mut facts, node, "key");
         }
@@ -56,7 +59,7 @@ fn running(desired: &Desired) -> Observed {
 fn disabled(mut facts: Observed) -> Observed {
     for node in NODES {
         let etcd = etcd_mut(&mut facts, node);
-        (etcd.is_authentication_on, etcd.is_authentication_off) = (false, true);
+        etcd.authentication = Authentication::Disabled;
     }
     facts
 }

@@ -1,4 +1,5 @@
 use expect_test::expect;
+use formats::unit_state::ActiveState;
 
 use super::*;
 use crate::etcd_cluster::{
@@ -154,7 +155,7 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
         host_mut(facts, "3").addresses = vec!["10.0.1.14".to_owned()];
         host_mut(facts, "3").etcd = None;
         host_mut(facts, "1").machine_id = "machine-2".to_owned();
-        unit_mut(facts, "2").active_state = "inactive".to_owned();
+        unit_mut(facts, "2").active_state = ActiveState::Inactive;
     };
     let desired = desired(3);
     let mut facts = observed(&desired);

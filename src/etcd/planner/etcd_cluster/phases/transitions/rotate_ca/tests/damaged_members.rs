@@ -1,6 +1,7 @@
 //! Rotations that were interrupted, or that find damaged certificates or wiped hosts.
 
 use expect_test::expect;
+use formats::alarm::Alarm;
 
 use super::*;
 use crate::{
@@ -119,7 +120,7 @@ fn resumed_rotation_announces_other_repairs() {
     for (reached, remaining) in [(&stages[0], 2), (&stages[2], 1)] {
         let mut facts = observed(reached);
         for etcd in facts.answers_mut() {
-            etcd.alarms = vec![(id(&key("2")), "NOSPACE".to_owned())];
+            etcd.alarms = vec![(id(&key("2")), Alarm::NoSpace)];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
         }
