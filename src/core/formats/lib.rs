@@ -9,6 +9,7 @@
 pub mod alarm;
 pub mod backup;
 pub mod ca;
+pub mod configuration;
 pub mod digest;
 pub mod domain;
 pub mod duration;

@@ -1,8 +1,6 @@
 //! A member on its host: its directory, its owner in the ledger, and its configuration file.
 
-use std::collections::BTreeMap;
-
-use crate::{name::Name, role::server_name};
+use crate::{configuration::Configuration, name::Name, role::server_name};
 
 /// The parent of the members' default data directories.
 pub const HOME: &str = "/var/lib/etcd";
@@ -29,33 +27,12 @@ pub const RESUME_COMMAND: &str = "/opt/etcd-node/current/etcd-node resume";
 /// The end of the path of a member's configuration file.
 pub const CONFIGURATION_SUFFIX: &str = "-conf.yaml";
 
-/// Parses a member's configuration file, which may have been edited by hand. Nested keys are joined
-/// with a dot.
-pub fn parse(text: &str) -> BTreeMap<String, String> {
-    let mut options = BTreeMap::new();
-    let mut block = String::new();
-    for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
-        let Some((name, value)) = line.split_once(':') else {
-            continue;
-        };
-        let (nested, name, value) = (name.starts_with(' '), name.trim(), value.trim());
-        if value.is_empty() {
-            name.clone_into(&mut block);
-        } else if nested {
-            options.insert(format!("{block}.{name}"), value.to_owned());
-        } else {
-            options.insert(name.to_owned(), value.to_owned());
-        }
-    }
-    options
-}
-
 /// A member's data directory. While another tool runs the member, only the cluster's manifest in
 /// the ledger names it.
 pub fn data_directory(manifest: &str, configuration: &str) -> Option<String> {
     let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
-    let configured = || Some(parse(configuration).get("data-dir")?.trim_matches('"').to_owned());
-    manifest["origin"]["data"].as_str().map(str::to_owned).or_else(configured)
+    let configured = || Configuration::parse(configuration).get("data-dir");
+    manifest["origin"]["data"].as_str().or_else(configured).map(str::to_owned)
 }
 
 /// Whether the cluster's manifest in a host's ledger describes a takeover that has not converged.
@@ -79,23 +56,14 @@ pub fn token_key_beside(client_key: &str) -> Option<String> {
     Some(format!("{stem}{TOKEN_KEY_SUFFIX}"))
 }
 
-/// Whether a configuration file admits clients without a certificate. With either option, etcd
-/// requires one.
-pub fn is_password_only(configuration: &str) -> bool {
-    let options = parse(configuration);
-    let option = |name| options.get(&format!("client-transport-security.{name}"));
-    option("client-cert-auth").is_some_and(|value| value == "false")
-        && option("trusted-ca-file").is_none()
-}
-
 /// The same configuration, except that clients always need a certificate of the cluster.
 pub fn requiring_certificates(configuration: &str) -> String {
-    if !is_password_only(configuration) {
+    let options = Configuration::parse(configuration);
+    if !options.is_password_only() {
         return configuration.to_owned();
     }
-    let options = parse(configuration);
     let copied = ["trusted-ca-file", "allowed-hostname"].map(|name| {
-        let value = options.get(&format!("peer-transport-security.{name}"));
+        let value = options.literals.get(&format!("peer-transport-security.{name}"));
         value.map_or_else(String::new, |value| {
             let value = value.replace(".peer.etcd.internal", ".client.etcd.internal");
             format!("\n  {name}: {value}")
@@ -122,19 +90,18 @@ pub struct Placed {
 
 /// Reads the connection settings from a configuration file that the provider wrote.
 pub fn placed(configuration: &str) -> Option<Placed> {
-    let options = parse(configuration);
-    let text = |name: &str| Some(options.get(name)?.trim_matches(['"', '[', ']']).to_owned());
-    let member = text("name")?;
+    let options = Configuration::parse(configuration);
+    let member = options.get("name")?.to_owned();
     let (cluster, _) = member.strip_prefix("etcd-")?.rsplit_once('-')?;
-    let urls = text("listen-client-urls")?;
-    let certificate = text("client-transport-security.cert-file")?;
+    let urls = options.get("listen-client-urls")?;
+    let certificate = options.client("cert-file")?;
     // With the HTTP gateway, only the peer port has the cluster's name and its plain roots.
-    let peer_name = text("peer-transport-security.allowed-hostname")?;
+    let peer_name = options.peer("allowed-hostname")?.trim_matches(['"', '[', ']']);
     let client_name = peer_name.replace(".peer.etcd.internal", ".client.etcd.internal");
     Some(Placed {
         cluster: Name::parse(cluster).ok()?,
         endpoint: urls.split(',').next_back()?.to_owned(),
-        ca_path: text("peer-transport-security.trusted-ca-file")?,
+        ca_path: options.roots()?.to_owned(),
         client_stem: format!("{}client", certificate.strip_suffix("server.crt")?),
         server_name: server_name(&client_name),
         member,

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use formats::configuration::Configuration;
+
 use crate::{
     files::{bounded, root::Root},
     proto::EtcdQuery,
@@ -45,9 +47,7 @@ fn with_preferred_certificate(root: &Root, mut query: EtcdQuery) -> EtcdQuery {
 fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
     let file = bounded::read(&root.checked_path(path).ok()?).ok()?;
     let text = String::from_utf8(file.bytes).ok()?;
-    let mut lines = text.lines();
-    let urls = lines.find_map(|line| line.strip_prefix("listen-client-urls:"))?;
-    let mut urls = urls.trim().trim_matches('"').split(',');
+    let mut urls = Configuration::parse(&text).get("listen-client-urls")?.split(',');
     let url = urls.find(|url| url.contains("//127.0.0.1:") || url.contains("//[::1]:"))?;
     Some(url.to_owned())
 }

@@ -1,7 +1,7 @@
 //! The checks that keep a change from locking out the provider, or removing access that the plan
 //! did not mention.
 
-use formats::{etcd_request::Minor, member, role::ROOT_USER};
+use formats::{etcd_request::Minor, role::ROOT_USER};
 use model::{Path, Problems};
 
 use super::{
@@ -164,16 +164,14 @@ fn fault(member: &Member, host: &HostFacts) -> Option<String> {
     if !certificate.is_some_and(|fact| fact.key_matches && fact.common_name == ROOT_USER) {
         return Some(format!("{path} is not a usable certificate with the common name root"));
     }
-    let text = host.files.get(file).and_then(|file| file.content.as_deref());
-    if text.is_some_and(member::is_password_only) {
+    let options = host.configuration(file).unwrap_or_default();
+    if options.is_password_only() {
         // Such a cluster is open to anyone until authentication is enabled, and its hosts sign
         // tokens for root.
         return None;
     }
-    let options = member::parse(text.unwrap_or_default());
-    let option = options.get("client-transport-security.client-cert-auth");
     // Without this option, etcd ignores common names (`AuthInfoFromCtx`).
-    let is_verified = option.is_some_and(|value| value == "true");
+    let is_verified = options.client("client-cert-auth") == Some("true");
     (!is_verified).then(|| format!("{file} does not enable client-cert-auth"))
 }
 

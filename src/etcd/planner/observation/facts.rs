@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use formats::health::MemberHealth;
 use formats::{
     alarm::Alarm,
+    configuration::Configuration,
     health::Probe,
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
@@ -135,6 +136,13 @@ pub struct HostFacts {
     /// Other services that use the addresses of the member, or will at boot.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub port_conflicts: Vec<PortConflict>,
+}
+
+impl HostFacts {
+    /// The options in a member's configuration file, if its content was observed.
+    pub(crate) fn configuration(&self, path: &str) -> Option<Configuration<'_>> {
+        self.files.get(path)?.content.as_deref().map(Configuration::parse)
+    }
 }
 
 /// Another service that uses the addresses of a member, or will at boot.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::{
-    member,
+    configuration::Configuration,
     quorum::Quorum,
     revocation::{OPTION, list_path},
 };
@@ -40,7 +40,7 @@ impl Delivery {
     /// The result on a host whose list was updated, and whose member has this configuration file.
     pub fn recorded(configuration: &str) -> Self {
         let option = format!("{}.{}", OPTION.0, OPTION.1);
-        if member::parse(configuration).contains_key(&option) {
+        if Configuration::parse(configuration).get(&option).is_some() {
             Self::Enforced
         } else {
             Self::Ignored

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::{member, name::Name, unit_state::UnitFileState};
+use formats::{configuration::Configuration, member, name::Name, unit_state::UnitFileState};
 
 use crate::{
     etcd::local,
@@ -51,14 +51,14 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
 /// After a takeover or a join, certificates may lack the cluster's name. They are valid for the
 /// advertised URLs.
 fn without_names(root: &Root, owner: &Owner, name: &str, configuration: &str) -> Option<EtcdQuery> {
-    let options = member::parse(&bounded::text(&root.at(configuration))?);
-    let text = |option: &str| Some(options.get(option)?.trim_matches('"'));
+    let text = bounded::text(&root.at(configuration))?;
+    let options = Configuration::parse(&text);
     let certificate = format!("/{name}-client.crt");
     let stem =
         owner.items.keys().find(|path| path.ends_with(&certificate))?.strip_suffix(".crt")?;
     Some(EtcdQuery {
-        endpoint: text("advertise-client-urls")?.split(',').next()?.to_owned(),
-        ca_path: text("peer-transport-security.trusted-ca-file")?.to_owned(),
+        endpoint: options.get("advertise-client-urls")?.split(',').next()?.to_owned(),
+        ca_path: options.roots()?.to_owned(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
         ..EtcdQuery::default()

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::member::parse;
+use formats::configuration::Configuration;
 
 use crate::{
     config::node::Node,
@@ -108,7 +108,7 @@ fn configuration(
         };
         return Some(drifted(format!("{} {detail}", file.path), remedy));
     }
-    let state = |text: &str| parse(text).get("initial-cluster-state").cloned();
+    let state = |text| Configuration::parse(text).get("initial-cluster-state");
     let state_differs = state(fact.content.as_deref().unwrap_or_default()) != state(&file.content);
     (differs || state_differs).then(|| requested(remedy))
 }
@@ -126,7 +126,7 @@ fn has_read(unit: &UnitFact, fact: &FileFact) -> bool {
 /// Describes each option that differs from the configuration.
 fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -> Vec<String> {
     let text = fact.content.as_deref().unwrap_or_default();
-    let mut actual = plain(parse(text));
+    let mut actual = plain(Configuration::parse(text).literals);
     actual.retain(|name, _| !is_for_first_start(name));
     let expected = plain(effective(desired, key, node));
     let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
@@ -149,12 +149,7 @@ fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -
 }
 
 /// Unquotes values, so that quoted and unquoted forms compare equal.
-fn plain(options: BTreeMap<String, String>) -> BTreeMap<String, String> {
-    options
-        .into_iter()
-        .map(|(name, value)| {
-            let text = serde_json::from_str::<String>(&value).unwrap_or(value);
-            (name, text)
-        })
-        .collect()
+fn plain(options: BTreeMap<String, impl AsRef<str>>) -> BTreeMap<String, String> {
+    let unquote = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.to_owned());
+    options.into_iter().map(|(name, value)| (name, unquote(value.as_ref()))).collect()
 }

@@ -23,10 +23,9 @@ pub(super) fn files(
     host: &HostFacts,
     bootstrapped: bool,
 ) -> Vec<Finding> {
-    let configuration = host.files.get(&desired.configuration_path(key));
-    let text = configuration.and_then(|file| file.content.as_deref());
-    let is_configured =
-        |files: &GatewayFiles| text.is_some_and(|text| text.contains(&files.anchors));
+    let configuration = host.configuration(&desired.configuration_path(key));
+    let anchors = configuration.and_then(|file| file.client("trusted-ca-file"));
+    let is_configured = |files: &GatewayFiles| anchors == Some(&files.anchors);
     let Some(files) = GatewayFiles::in_use(desired, key).filter(is_configured) else {
         return Vec::new();
     };

@@ -1,7 +1,5 @@
 //! A token key that is missing, differs from that of the other members, or is no longer needed.
 
-use formats::member::is_password_only;
-
 use crate::{
     etcd_cluster::{
         findings::{Finding, Remedy, drifted, requested},
@@ -25,10 +23,10 @@ pub(super) fn finding(state: &ClusterState<'_>, user: &str, key: &NodeKey) -> Op
         TokenKeyAction::CopyFrom(_) | TokenKeyAction::Generate => {}
     }
     let path = state.desired.token_key_path(key);
-    let text = state.configuration(key);
+    let is_used = state.is_password_only(key) == Some(true);
     let common = source(state).map(|(_, hash)| hash);
     let sentence = match file(state, key) {
-        None if !text.is_some_and(is_password_only) => return Some(requested(Remedy::Prepare)),
+        None if !is_used => return Some(requested(Remedy::Prepare)),
         None => format!("{path} is missing"),
         Some(file) if file.is_edited() => format!("{path} was edited"),
         Some(file) if common != Some(file.sha256.as_str()) => {

@@ -4,8 +4,6 @@
 
 use std::cmp::Reverse;
 
-use formats::member::is_password_only;
-
 use crate::{
     etcd_cluster::{names, render::running::has_arrived, state::cluster::ClusterState},
     name::NodeKey,
@@ -33,10 +31,8 @@ pub fn token_key_action(state: &ClusterState<'_>, key: &NodeKey) -> TokenKeyActi
     }
     // Timers also connect to other members, and the helper refuses to disable authentication while
     // it has the key.
-    let is_closed = |key: &NodeKey| {
-        let text = state.configuration(key);
-        has_arrived(state, key) && text.is_some_and(|text| !is_password_only(text))
-    };
+    let is_closed =
+        |key: &NodeKey| has_arrived(state, key) && state.is_password_only(key) == Some(false);
     if file(state, key).is_some() && state.nodes().all(is_closed) {
         TokenKeyAction::Remove
     } else {
@@ -59,10 +55,8 @@ pub(crate) fn source<'a>(state: &'a ClusterState<'_>) -> Option<(&'a NodeKey, &'
         Some((key, file.sha256.as_str()))
     };
     let holders: Vec<(&NodeKey, &str)> = state.nodes().filter_map(intact).collect();
-    let runs_with_it = |key: &NodeKey| {
-        let text = state.configuration(key);
-        state.member(key).is_some() && text.is_some_and(is_password_only)
-    };
+    let runs_with_it =
+        |key: &NodeKey| state.member(key).is_some() && state.is_password_only(key) == Some(true);
     holders.iter().copied().min_by_key(|(_, hash)| {
         let same = || holders.iter().filter(|(_, other)| other == hash);
         let running = same().filter(|(key, _)| runs_with_it(key)).count();

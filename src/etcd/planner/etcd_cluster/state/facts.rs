@@ -3,6 +3,8 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
+use formats::configuration::Configuration;
+
 use crate::{
     etcd_cluster::{
         change::{Desired, former::Former},
@@ -10,7 +12,7 @@ use crate::{
         spec::restore::Restored,
         state::{
             cluster::ClusterState,
-            inputs::{configuration_file, manifest::Manifest, membership, origin::Origin, voters},
+            inputs::{manifest::Manifest, membership, origin::Origin, voters},
         },
     },
     name::NodeKey,
@@ -95,7 +97,7 @@ impl<'a> ClusterState<'a> {
         self.observed.port_conflicts(key)
     }
 
-    pub(crate) fn configuration(&self, key: &NodeKey) -> Option<&str> {
+    pub(crate) fn configuration(&self, key: &NodeKey) -> Option<Configuration<'_>> {
         self.observed.configuration(self.desired, key)
     }
 
@@ -108,7 +110,17 @@ impl<'a> ClusterState<'a> {
     }
 
     pub(crate) fn written(&self, key: &NodeKey, option: &str) -> Option<&str> {
-        configuration_file::written(self.desired, &self.observed, key, option)
+        self.configuration(key)?.get(option)
+    }
+
+    /// The path of the roots that a member is configured to trust.
+    pub(crate) fn roots(&self, key: &NodeKey) -> Option<&str> {
+        self.configuration(key)?.roots()
+    }
+
+    /// Whether a member is configured to admit clients without a certificate, if that is known.
+    pub(crate) fn is_password_only(&self, key: &NodeKey) -> Option<bool> {
+        Some(self.configuration(key)?.is_password_only())
     }
 
     pub(crate) fn is_recorded_peer_url(&self, key: &NodeKey, url: &str) -> bool {

@@ -124,9 +124,8 @@ fn forced_and_stopped(state: &ClusterState<'_>) -> Option<Split> {
     let is_forced = |key: &&NodeKey| {
         let path = desired.configuration_path(key);
         let file = state.host(key).and_then(|host| host.files.get(&path));
-        let option = state.written(key, "force-new-cluster");
         file.is_some_and(FileFact::is_edited)
-            && option.is_some_and(|value| value.trim_start().starts_with("true"))
+            && state.configuration(key).is_some_and(|file| file.forces_new_cluster())
             && state.member(key).is_none()
             && state.has_data(key)
     };

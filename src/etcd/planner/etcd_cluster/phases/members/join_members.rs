@@ -4,7 +4,7 @@
 //! and starts it only if the member list and its configuration name the same members
 //! (`ValidateClusterAndAssignIDs`).
 
-use formats::member::parse;
+use formats::configuration::Configuration;
 
 use crate::{
     etcd_cluster::{
@@ -225,13 +225,11 @@ pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<
 /// after it was written.
 fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &HostFacts) -> bool {
     let path = state.desired.configuration_path(key);
-    let content = host.files.get(&path).and_then(|file| file.content.clone());
-    let initial = |text: &str| parse(text).get("initial-cluster").cloned();
     let files = files_to_join(state, key, &state.desired.nodes[key]);
     let expected = files.iter().find(|file| file.path == path);
     !state.has_data(key)
-        && expected.and_then(|file| initial(&file.content))
-            != content.and_then(|text| initial(&text))
+        && expected.and_then(|file| Configuration::parse(&file.content).get("initial-cluster"))
+            != host.configuration(&path).and_then(|file| file.get("initial-cluster"))
 }
 
 /// Why a member that is removed now could not rejoin.

@@ -56,8 +56,7 @@ pub(crate) fn force_new_cluster(
         plan.block(Blocker::ForceNewClusterWithQuorum);
         // A killed apply can leave the option behind, and the member's next start would then split
         // the cluster.
-        let configuration = state.configuration(node);
-        if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
+        if state.configuration(node).is_some_and(|file| file.forces_new_cluster()) {
             let (node, requires_restart) = (node.clone(), false);
             plan.push(Step::WriteFiles { node, requires_restart });
         }

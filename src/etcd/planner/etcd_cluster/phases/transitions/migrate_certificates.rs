@@ -61,12 +61,12 @@ pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
     let both = configured.with(|next| next.trust = Trust::Both);
     let shows_own = |key: &NodeKey| {
         let stem = state.desired.certificate_stem(key, Role::Peer.as_str());
-        let text = state.configuration(key);
-        text.is_some_and(|text| {
+        state.configuration(key).is_some_and(|file| {
             // etcd reads the file only when it starts. A restart that the last stage owes does not
             // matter here.
-            let is_pending = text.contains(&both.trusted_path()) && state.requires_restart(key);
-            text.contains(&stem) && !is_pending
+            let is_pending =
+                file.roots() == Some(&both.trusted_path()) && state.requires_restart(key);
+            file.peer("cert-file") == Some(&format!("{stem}.crt")) && !is_pending
         })
     };
     if state.nodes().all(shows_own) { vec![configured] } else { vec![both, configured] }

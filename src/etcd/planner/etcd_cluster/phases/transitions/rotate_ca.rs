@@ -12,8 +12,8 @@ mod progress;
 use std::collections::BTreeSet;
 
 use model::Problem;
+pub(crate) use progress::configurations;
 pub use progress::has_left;
-pub(crate) use progress::{configurations, trusted};
 use progress::{overlap, trusts_only_next, unreachable_nodes};
 
 use crate::{

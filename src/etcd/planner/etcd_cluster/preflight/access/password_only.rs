@@ -1,7 +1,6 @@
 //! Keeps members from admitting clients without a certificate while authentication is disabled (ADR
 //! 25).
 
-use formats::member::is_password_only;
 use model::{Problem, Problems};
 
 use crate::{
@@ -67,10 +66,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
     let is_switched = before.is_some_and(|before| !before.is_password_only);
     // After a failed apply, the state does not show which members require certificates, or what was
     // restored on them.
-    let requires_certificates = |key| {
-        let text = state.configuration(key);
-        text.is_some_and(|text| !is_password_only(text))
-    };
+    let requires_certificates = |key| state.is_password_only(key) == Some(false);
     if !is_switched && !keys().any(requires_certificates) {
         return None;
     }
@@ -98,10 +94,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
 pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
     let mut members = state.statuses();
     // After a failed apply, members may have the mode although the state does not.
-    let has_mode = |key: &NodeKey| {
-        let text = state.configuration(key);
-        text.is_some_and(is_password_only)
-    };
+    let has_mode = |key: &NodeKey| state.is_password_only(key) == Some(true);
     (state.desired.is_password_only || state.nodes().any(has_mode))
         && members.any(|etcd| etcd.authentication == Authentication::Disabled)
 }

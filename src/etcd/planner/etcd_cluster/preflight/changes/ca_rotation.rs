@@ -6,7 +6,7 @@ use model::Problems;
 use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
-        phases::transitions::rotate_ca::{configurations, trusted},
+        phases::transitions::rotate_ca::configurations,
         preflight::View,
         spec::{config::Config, trust::Trust},
         state::{
@@ -58,10 +58,7 @@ pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, problems: &mut Pro
     let Some(former) = &desired.change.former_issuer else {
         return;
     };
-    let is_behind = |key| {
-        path.as_ref()
-            .is_some_and(|path| !trusted(state, key).contains(path) || state.requires_restart(key))
-    };
+    let is_behind = |key| state.roots(key) != path.as_deref() || state.requires_restart(key);
     let mut observed_nodes = state.nodes().filter(|key| state.host(key).is_some());
     // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.
     if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {

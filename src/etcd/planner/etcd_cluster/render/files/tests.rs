@@ -1,7 +1,7 @@
 use std::fmt::Write as _;
 
 use expect_test::{ExpectFile, expect_file};
-use formats::member::parse;
+use formats::configuration::Configuration;
 
 use super::*;
 use crate::{
@@ -213,7 +213,7 @@ fn a_host_finds_its_member_by_the_configuration_file() {
 
 #[test]
 fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
-    use formats::member::{parse, placed};
+    use formats::member::placed;
 
     use crate::etcd_cluster::spec::trust::Trust;
 
@@ -261,4 +261,9 @@ fn admitting_the_whole_ca_changes_only_the_check_of_client_names() {
         assert_eq!(own, any);
         assert_eq!(any.contains_key("client-transport-security.client-cert-file"), has_gateway);
     }
+}
+
+fn parse(text: &str) -> BTreeMap<String, String> {
+    let literals = Configuration::parse(text).literals.into_iter();
+    literals.map(|(name, value)| (name, value.to_owned())).collect()
 }

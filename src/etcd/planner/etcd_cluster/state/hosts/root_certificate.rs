@@ -1,7 +1,6 @@
 //! The root certificate on a host. Its file is named after the CA, and two CAs can have the same
 //! name.
 
-use formats::member::parse;
 use model::{Problem, Problems};
 
 use crate::{
@@ -126,9 +125,7 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem
 pub(crate) fn peer_roots(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
     let file = state.desired.configuration_path(key);
     let file = state.host(key)?.files.get(&file)?;
-    let options = parse(file.content.as_deref().filter(|_| !file.is_edited())?);
-    let path = options.get("peer-transport-security.trusted-ca-file")?;
-    Some(path.trim_matches('"').to_owned())
+    state.roots(key).filter(|_| !file.is_edited()).map(str::to_owned)
 }
 
 /// Whether a member trusts only another CA, because a completed rotation has skipped it.

@@ -14,7 +14,9 @@ pub(crate) fn is_written(
     key: &NodeKey,
     member: &MemberFact,
 ) -> bool {
-    let url = written(desired, observed, key, "initial-advertise-peer-urls");
+    let url = observed
+        .configuration(desired, key)
+        .and_then(|file| file.get("initial-advertise-peer-urls"));
     url.is_some_and(|url| member.peer_urls.iter().any(|listed| listed == url))
 }
 
@@ -28,22 +30,7 @@ pub fn other_trusted_roots<'a>(
 ) -> Option<&'a str> {
     let path = desired.configuration_path(key);
     let is_intact = !observed.host(key)?.files.get(&path)?.is_edited();
-    let roots = written(desired, observed, key, "  trusted-ca-file")?;
+    let roots = observed.configuration(desired, key)?.roots()?;
     let is_hidden = observed.member(key).is_none();
     (is_intact && is_hidden && roots != desired.verification_path()).then_some(roots)
-}
-
-/// An option in the configuration file of a node, without its quotes.
-pub(crate) fn written<'a>(
-    desired: &Desired,
-    observed: &'a Observed,
-    key: &NodeKey,
-    option: &str,
-) -> Option<&'a str> {
-    let text = observed.configuration(desired, key)?;
-    let mut values = text.lines().filter_map(|line| {
-        let (name, value) = line.split_once(": ")?;
-        (name == option).then_some(value)
-    });
-    Some(values.next()?.trim_matches('"'))
 }

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use formats::configuration::Configuration;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -76,9 +78,12 @@ impl Observed {
     }
 
     /// The contents of a member's configuration file on its host.
-    pub(crate) fn configuration(&self, desired: &Desired, key: &NodeKey) -> Option<&str> {
-        let path = desired.configuration_path(key);
-        self.host(key)?.files.get(&path)?.content.as_deref()
+    pub(crate) fn configuration(
+        &self,
+        desired: &Desired,
+        key: &NodeKey,
+    ) -> Option<Configuration<'_>> {
+        self.host(key)?.configuration(&desired.configuration_path(key))
     }
 
     /// The member that another tool still runs on a node.

@@ -164,7 +164,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     let (unset, off, on) = (configured(None), configured(Some("false")), configured(Some("true")));
     let (with, without) = (observed(&unset), observed(&off));
     let file = with.configuration(&unset, &key("1")).expect("a file");
-    assert!(file.contains("enable-grpc-gateway: true"), "{file}");
+    assert_eq!(file.get("enable-grpc-gateway"), Some("true"));
     assert_eq!(planned(&unset, &without), "");
     assert!(planned(&on, &without).contains("restart node 1"));
     assert!(planned(&off, &with).contains("restart node 1"));

@@ -73,23 +73,16 @@ pub(super) fn unreachable_nodes<'a>(state: &ClusterState<'a>) -> impl Iterator<I
     state.nodes().filter(|key| state.is_unreachable(key))
 }
 
-/// The text of the configuration of a member, which names the file with the roots that it trusts.
-pub(crate) fn trusted<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> &'a str {
-    let text = state.configuration(key);
-    text.unwrap_or_default()
-}
-
 /// Whether any member is configured to trust only the new CA.
 pub(super) fn trusts_only_next(state: &ClusterState<'_>) -> bool {
     let next = state.desired.issuer.root_path();
-    state.nodes().any(|key| trusted(state, key).contains(&next))
+    state.nodes().any(|key| state.roots(key) == Some(&next))
 }
 
 /// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads
 /// it only when it starts.
 fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let text = trusted(state, key);
-    overlap(state.desired).is_some_and(|overlap| text.contains(&overlap.path()))
+    overlap(state.desired).is_some_and(|overlap| state.roots(key) == Some(&overlap.path()))
         && !state.requires_restart(key)
 }
 
@@ -127,16 +120,16 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
         if is_rejoin_blocked && !state.has_data(key) {
             continue;
         }
-        let text = trusted(state, key);
+        let roots = state.roots(key).unwrap_or_default();
         if lacks_certificate(state, key) {
             // It accepts new certificates without a restart.
             of_next += usize::from(runs_with_both_roots(state, key));
             continue;
         }
-        if text.contains(BOTH) && !text.contains(trusted_roots::FILE_END) {
+        if roots.ends_with(BOTH) && !roots.ends_with(trusted_roots::FILE_END) {
             of_former += 1;
             of_next += 1;
-        } else if !text.contains(&next) {
+        } else if roots != next {
             of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
         } else if !state.requires_restart(key) {
             of_next += 1;
