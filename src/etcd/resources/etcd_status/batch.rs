@@ -106,6 +106,7 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
                 request.certificates.iter().any(|query| query.path == fact.path)
             }),
             owners: matching(&large.owners, |fact| request.owners.contains(&fact.owner)),
+            issuers: matching(&response.issuers, |fact| request.issuers.contains(&fact.path)),
             etcd: etcd.by_ref().take(part.request.etcd.len()).collect(),
             cas: cas.by_ref().take(part.request.cas.len()).collect(),
             ..response
@@ -121,7 +122,7 @@ fn matching<T: Clone>(facts: &[T], is_requested: impl Fn(&T) -> bool) -> Vec<T> 
 
 #[cfg(test)]
 mod tests {
-    use host::proto::{EtcdFact, EtcdQuery, FileFact, FileQuery};
+    use host::proto::{EtcdFact, EtcdQuery, FileFact, FileQuery, IssuerFact};
 
     use super::*;
 
@@ -147,6 +148,21 @@ mod tests {
         let results = split(parts, Ok(response)).into_iter();
         let found: Vec<_> = results.map(|(_, result)| result.expect("a response").files).collect();
         assert_eq!(found, files.map(|file| vec![file]));
+    }
+
+    #[test]
+    fn each_cluster_gets_the_result_for_its_own_ca() {
+        let paths = ["/a.json", "/b.json"].map(str::to_owned);
+        let issuers = paths.clone().map(|path| IssuerFact { error: format!("{path}: down"), path });
+        let parts = paths.map(|path| Part {
+            request: ObserveRequest { issuers: vec![path], ..ObserveRequest::default() },
+            ..part(0, "", false, 0)
+        });
+        let response = ObserveResponse { issuers: issuers.to_vec(), ..ObserveResponse::default() };
+        let results = split(parts.into(), Ok(response)).into_iter();
+        let found: Vec<_> =
+            results.map(|(_, result)| result.expect("a response").issuers).collect();
+        assert_eq!(found, issuers.map(|issuer| vec![issuer]));
     }
 
     #[test]
