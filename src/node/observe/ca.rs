@@ -41,7 +41,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.lost = ca::missing_files(root, directory);
     fact.parts = ca::parts(&place);
     if fact.lost.is_empty() {
-        fact.trial_error = ca::test_signing(&place).err().unwrap_or_default();
+        fact.trial_error = Some(ca::test_signing(&place).err().unwrap_or_default());
     }
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();

@@ -46,7 +46,7 @@ pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
     let mut fact = Box::pin(probe_patiently(root, query)).await;
     if query.disk && fact.reachable {
-        fact.disk_ms = Box::pin(disk::recent_fsync_ms(root, query)).await.unwrap_or_default();
+        fact.disk_ms = Box::pin(disk::recent_fsync_ms(root, query)).await;
     }
     fact
 }
@@ -156,7 +156,7 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     fact.members = members.members().iter().map(member).collect();
     fact.alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
     if fact.linearizable && has_alarm(fact, &Alarm::Corrupt) {
-        fact.data_hash = data_hash(root, query).await.unwrap_or_default();
+        fact.data_hash = data_hash(root, query).await;
     }
     // A join of 3.4 depends on the answer, which such a member gives to any client.
     let is_oldest = Minor::parse(&fact.version) == Some(Minor::OLDEST_JOINED);

@@ -96,7 +96,7 @@ pub(crate) async fn observe(
     // asks for issuers, waits for this, and only if the CA is reachable.
     let reaches_ca = issuers.iter().any(|issuer| issuer.error.is_empty());
     let failing = response.certificates.iter_mut();
-    let failing = failing.filter(|fact| !fact.renewal_error.is_empty() && reaches_ca);
+    let failing = failing.filter(|fact| !fact.renewal_error().is_empty() && reaches_ca);
     futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
     let (host, timer_helper) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);
@@ -169,17 +169,10 @@ fn local_facts(
             .filter(|entry| is_requested(&entry.owner))
             .collect(),
         sources: host::sources(&request.peers),
-        processes: others.processes,
-        stopped: others.stopped,
-        ca_units: others.ca_units,
-        jobs: others.jobs,
-        backup_jobs: others.backup_jobs,
-        ca_backup_jobs: others.ca_backup_jobs,
-        scheduled_owners: others.scheduled_owners,
         log: audit_log::last(root, request.log_lines),
         shown: served_certificate::fingerprints(&request.shown),
         space: request.space.iter().map(|path| space::fact(root, path)).collect(),
-        ..ObserveResponse::default()
+        ..others
     })
 }
 

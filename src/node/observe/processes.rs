@@ -53,6 +53,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
         backup_jobs,
         ca_backup_jobs,
         scheduled_owners: scheduled_owners(root, ledger),
+        has_all_processes: true,
         processes,
         ..ObserveResponse::default()
     })

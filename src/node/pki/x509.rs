@@ -26,11 +26,9 @@ pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact 
             .filter(|der| digest::bytes(der) == query.root_fingerprint);
         // The chain cannot be verified if the root file has the wrong fingerprint.
         if let Some(trusted) = trusted {
-            fact.chain_error = bounded::read(&root.at(&query.path))
-                .map_err(|error| error.to_string())
-                .and_then(|chain| verify_chain(&chain.bytes, &trusted))
-                .err()
-                .unwrap_or_default();
+            let chain = bounded::read(&root.at(&query.path)).map_err(|error| error.to_string());
+            let result = chain.and_then(|chain| verify_chain(&chain.bytes, &trusted));
+            fact.chain_error = Some(result.err().unwrap_or_default());
         }
     }
     fact
@@ -224,7 +222,7 @@ mod tests {
             root_fingerprint: fingerprint.to_owned(),
             ..CertificateQuery::default()
         };
-        queried(host.root(), &query).chain_error
+        queried(host.root(), &query).chain_error.unwrap_or_else(|| "not checked".to_owned())
     }
 
     #[test]
@@ -253,11 +251,12 @@ mod tests {
             signed.clone(),
         ] {
             host.write(PATH, &untrusted);
-            assert_ne!(chain_error(&host, &fingerprint), "", "{untrusted}");
+            let error = chain_error(&host, &fingerprint);
+            assert!(!["", "not checked"].contains(&error.as_str()), "{untrusted}");
         }
         // With a different root file, no error is reported.
         host.write(ROOT, &other);
-        assert_eq!(chain_error(&host, &fingerprint), "");
+        assert_eq!(chain_error(&host, &fingerprint), "not checked");
     }
 
     #[test]

@@ -126,6 +126,7 @@ impl World {
                 .flatten()
                 .into_iter()
                 .collect(),
+            has_all_processes: request.all_processes,
             jobs: host.jobs.iter().filter(|_| request.all_processes).cloned().collect(),
             ..ObserveResponse::default()
         };

@@ -182,10 +182,11 @@ impl Host {
         if !fact.present || !fact.error.is_empty() {
             fact.fingerprint.clear();
         } else if let Some(root) = self.roots(&query.root_path).first()
-            && *root != certificate.issuer
             && root.fingerprint() == query.root_fingerprint
         {
-            "it was signed by another CA".clone_into(&mut fact.chain_error);
+            let error =
+                if *root == certificate.issuer { "" } else { "it was signed by another CA" };
+            fact.chain_error = Some(error.to_owned());
         }
         fact
     }

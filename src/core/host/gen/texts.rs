@@ -146,6 +146,7 @@ impl Sent for proto::EtcdFact {
         self.storage_version.make_printable();
         self.downgrade_target.make_printable();
         self.data_hash.make_printable();
+        self.disk_ms.make_printable();
         self.presented_name.make_printable();
         self.has_authentication.make_printable();
     }

@@ -435,6 +435,9 @@ pub struct ObserveResponse {
     /// Whether the helper that timers use is another build than the one that responds.
     #[prost(bool, tag = "191")]
     pub is_timer_helper_other: bool,
+    /// Whether `all_processes` was requested.
+    #[prost(bool, tag = "192")]
+    pub has_all_processes: bool,
 }
 /// In revisions for a replay, and otherwise in bytes.
 #[allow(clippy::all)]
@@ -792,19 +795,19 @@ pub struct CertificateFact {
     /// SHA-256 (hex) of the last certificate in the file, which is the intermediate.
     #[prost(string, tag = "16")]
     pub chain_fingerprint: ::prost::alloc::string::String,
-    /// Why the chain does not verify against the query's root. Empty if it verifies, or if the root
-    /// file itself has the wrong fingerprint and so cannot be used to verify.
-    #[prost(string, tag = "17")]
-    pub chain_error: ::prost::alloc::string::String,
+    /// Why the chain does not verify against the query's root; empty if it does. Not set if the root
+    /// file is missing or has the wrong fingerprint.
+    #[prost(string, optional, tag = "17")]
+    pub chain_error: ::core::option::Option<::prost::alloc::string::String>,
     /// Permission bits and owner of the certificate.
     #[prost(uint32, tag = "18")]
     pub mode: u32,
     #[prost(string, tag = "19")]
     pub user: ::prost::alloc::string::String,
     /// The error of the timer's daily renewal dry run, and when it first failed. Empty if the dry run
-    /// succeeded.
-    #[prost(string, tag = "20")]
-    pub renewal_error: ::prost::alloc::string::String,
+    /// succeeded, and not set if there was none for this certificate.
+    #[prost(string, optional, tag = "20")]
+    pub renewal_error: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(int64, tag = "21")]
     pub renewal_fails_since_ms: i64,
     /// The earliest expiry among the file's other certificates, after which the leaf is invalid too; 0
@@ -862,11 +865,11 @@ pub struct EtcdFact {
     pub downgrade_target: ::prost::alloc::string::String,
     /// Revision, compact revision and hash of the key-value store. Only set during a CORRUPT alarm,
     /// which blocks all writes.
-    #[prost(string, tag = "25")]
-    pub data_hash: ::prost::alloc::string::String,
-    /// The 90th percentile of WAL fsync latency during the observation; 0 if unknown.
-    #[prost(uint32, tag = "24")]
-    pub disk_ms: u32,
+    #[prost(string, optional, tag = "25")]
+    pub data_hash: ::core::option::Option<::prost::alloc::string::String>,
+    /// The 90th percentile of WAL fsync latency during the observation, if it was measured.
+    #[prost(uint32, optional, tag = "24")]
+    pub disk_ms: ::core::option::Option<u32>,
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
     #[prost(bool, tag = "26")]
     pub has_history: bool,
@@ -956,8 +959,8 @@ pub struct CaFact {
         ::prost::alloc::string::String,
     >,
     /// The error of a test signature with the intermediate key; empty on success.
-    #[prost(string, tag = "18")]
-    pub trial_error: ::prost::alloc::string::String,
+    #[prost(string, optional, tag = "18")]
+    pub trial_error: ::core::option::Option<::prost::alloc::string::String>,
     /// SHA-256 of the intermediate in DER, hex.
     #[prost(string, tag = "30")]
     pub intermediate_fingerprint: ::prost::alloc::string::String,

@@ -74,7 +74,7 @@ fn is_recorded(desired: &Desired, host: &HostFacts) -> bool {
 pub(super) fn is_valid(desired: &Desired, host: &HostFacts) -> bool {
     fact(desired, host).is_some_and(|fact| {
         fact.key_matches
-            && fact.chain_error.is_empty()
+            && !fact.chain.has_failed()
             && fact.dns_names.contains(&desired.cluster.client_name)
             && fact.ends_ms() > host.now_ms
     })
@@ -98,7 +98,7 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
         || has_other_lifetime(fact, desired.lifetime_s)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
-    let what = if !fact.chain_error.is_empty() {
+    let what = if fact.chain.has_failed() {
         format!("{path} was not issued by CA {}", desired.issuer.name)
     } else if !fact.key_matches {
         format!("{path} does not match the key {key}")

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, host_mut, lose, observed},
-        observation::facts::{HostFacts, UnitFact},
+        observation::facts::{CheckResult, HostFacts, UnitFact},
     };
 
     #[test]
@@ -68,7 +68,7 @@ mod tests {
         let is_same_after_failing_for = |minutes: i64| {
             is_same_after(&|host| {
                 let certificate = host.certificates.values_mut().next().expect("a certificate");
-                "connection refused".clone_into(&mut certificate.renewal_error);
+                certificate.renewal = CheckResult::Failed("connection refused".to_owned());
                 certificate.renewal_fails_since_ms = host.now_ms - minutes * 60_000;
             })
         };

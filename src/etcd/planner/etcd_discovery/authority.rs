@@ -1,6 +1,6 @@
 //! Unmanaged step-ca servers, and the nodes with which one of them is taken over.
 
-use crate::observation::previous_ca::PreviousCa;
+use crate::observation::facts::PreviousCa;
 
 /// A step-ca service that this provider does not manage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

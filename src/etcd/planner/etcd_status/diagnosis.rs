@@ -81,7 +81,7 @@ pub fn diagnose(
         findings.extend(state.nodes().filter_map(|key| stalled_member(state, key)));
     }
     findings.extend(blocked.into_iter().map(|sentence| warning(sentence, None)));
-    let is_ca_needed = hosts(desired, observed).any(|(_, host)| !host.ca_error.is_empty());
+    let is_ca_needed = hosts(desired, observed).any(|(_, host)| host.ca_connection.has_failed());
     let failed_ca = ca.filter(|ca| is_ca_needed && ca.health > Health::Warning);
     findings.extend(failed_ca.into_iter().flat_map(ca_findings));
     for (key, host) in hosts(desired, observed) {
@@ -159,7 +159,7 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Findi
 }
 
 fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
-    let fsync_ms = host.etcd.as_ref()?.disk_ms;
+    let fsync_ms = host.etcd.as_ref()?.disk_ms?;
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
             "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
@@ -173,9 +173,9 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
 /// pass, and larger ones such as a TLS handshake may not.
 fn stalled_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Finding> {
     let desired = state.desired;
-    let accepted = &state.host(key)?.accepted;
+    let host = state.host(key)?;
     let mut peers = state.healthy_nodes().map(|peer| &desired.nodes[peer].advertise);
-    let peer = peers.find(|peer| accepted.contains(&host_port(peer, desired.peer_port)))?;
+    let peer = peers.find(|peer| host.connects_to(&host_port(peer, desired.peer_port)))?;
     let member = state.response(key)?;
     let is_stalled = member.timed_out || state.member(key).is_some_and(|etcd| !etcd.is_learner);
     (is_stalled && !state.is_healthy(key)).then(|| {
@@ -203,10 +203,9 @@ fn unreachable_ca(
     host: &HostFacts,
     is_explained: bool,
 ) -> Option<Finding> {
-    let is_open = desired.issuer.addresses().any(|address| host.accepted.contains(&address));
-    (!host.ca_error.is_empty()).then(|| {
-        let sentence =
-            format!("{} cannot renew its certificates: {}", desired.label(key), host.ca_error);
+    let is_open = desired.issuer.addresses().any(|address| host.connects_to(&address));
+    host.ca_connection.error().map(|why| {
+        let sentence = format!("{} cannot renew its certificates: {why}", desired.label(key));
         let may_be_blocked = !is_explained && !is_open;
         warning(sentence, may_be_blocked.then_some(Action::OpenCaPort(desired.issuer.port)))
     })
@@ -246,13 +245,15 @@ mod tests {
 
     use super::*;
     use crate::{
-        etcd_cluster::Trust,
-        etcd_cluster::fixture::{
-            desired, etcd_mut, host_mut, lose, lose_data, observed, planned, stop, unit_mut,
+        etcd_cluster::{
+            Trust,
+            fixture::{
+                desired, etcd_mut, host_mut, lose, lose_data, observed, planned, stop, unit_mut,
+            },
         },
         etcd_status::fixture::schedule,
         name::Name,
-        observation::facts::Firewall,
+        observation::facts::{CheckResult, Dial, Firewall},
     };
 
     fn diagnosed(change: impl Fn(&mut Observed)) -> String {
@@ -277,12 +278,12 @@ mod tests {
             stop(observed, "2");
             unit_mut(observed, "2").reason =
                 "failed to read WAL\nwal: max entry size limit exceeded".to_owned();
-            etcd_mut(observed, "1").disk_ms = 64;
+            etcd_mut(observed, "1").disk_ms = Some(64);
             let first = host_mut(observed, "1");
             first.now_ms += 90_000;
-            first.ca_error = "connection refused".to_owned();
+            first.ca_connection = CheckResult::Failed("connection refused".to_owned());
             let port = "10.0.1.13:2380".to_owned();
-            first.cut_off.insert(port, "timed out".to_owned());
+            first.dials.insert(port, Dial::Unreachable("timed out".to_owned()));
         });
         expect![[r#"
             warning: node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
@@ -306,7 +307,7 @@ mod tests {
         let findings = diagnosed(|observed| {
             host_mut(observed, "3").firewall = Some(Firewall::Ufw);
             let port = "10.0.1.13:2379".to_owned();
-            host_mut(observed, "1").cut_off.insert(port, "no answer".to_owned());
+            host_mut(observed, "1").dials.insert(port, Dial::Unreachable("no answer".to_owned()));
         });
         assert!(findings.starts_with("warning: 10.0.1.13:2379 cannot be reached"), "{findings}");
         assert!(findings.contains("run `ufw allow 2379/tcp` as root"), "{findings}");
@@ -337,7 +338,7 @@ mod tests {
     fn a_link_that_connects_and_stalls_points_to_the_mtu() {
         let findings = diagnosed(|observed| {
             etcd_mut(observed, "3").linearizable = false;
-            host_mut(observed, "3").accepted.push("10.0.1.11:2380".to_owned());
+            host_mut(observed, "3").dials.insert("10.0.1.11:2380".to_owned(), Dial::Accepted);
         });
         assert!(findings.contains("MTU") && findings.contains("tracepath -n 10.0.1.11"));
     }
@@ -346,7 +347,8 @@ mod tests {
     fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
         let desired = desired(3);
         let mut observed = observed(&desired);
-        host_mut(&mut observed, "1").ca_error = "connection refused".to_owned();
+        host_mut(&mut observed, "1").ca_connection =
+            CheckResult::Failed("connection refused".to_owned());
         let ca = Authority {
             name: "main".to_owned(),
             id: String::new(),

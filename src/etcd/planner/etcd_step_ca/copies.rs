@@ -43,7 +43,7 @@ pub(super) fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFac
         !ca.root_fingerprint.is_empty()
             && root.is_none_or(|root| *root == ca.root_fingerprint)
             && ca.lost.is_empty()
-            && ca.trial_error.is_empty()
+            && !ca.signing.has_failed()
     })
 }
 
@@ -78,8 +78,8 @@ pub(super) fn fault(
     if let Some(path) = copy.lost.first() {
         return Some(format!("{path} is missing"));
     }
-    if !copy.trial_error.is_empty() {
-        return Some(format!("the CA failed a test signature: {}", copy.trial_error));
+    if let Some(why) = copy.signing.error() {
+        return Some(format!("the CA failed a test signature: {why}"));
     }
     let differs = |part: &Part| {
         let hash = original.parts.get(part.key());

@@ -26,7 +26,7 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::{
-        facts::{Fact, HostFacts},
+        facts::{CaFact, CheckResult, Fact, HostFacts},
         observed::Observed,
     },
     pki::issuer::root_path,
@@ -179,8 +179,8 @@ impl OnHosts for Desired {
                     "step-ca on {label} will not start again: {} is missing",
                     ca.lost.join(", ")
                 ),
-                Some(ca) if ca.healthy && !ca.trial_error.is_empty() => {
-                    format!("step-ca on {label} will not start again: {}", ca.trial_error)
+                Some(CaFact { healthy: true, signing: CheckResult::Failed(why), .. }) => {
+                    format!("step-ca on {label} will not start again: {why}")
                 }
                 Some(ca) if ca.healthy => "ready".to_owned(),
                 Some(ca) if ca.present => {

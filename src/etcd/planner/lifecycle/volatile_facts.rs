@@ -10,7 +10,7 @@ use formats::unit_state::ActiveState;
 use crate::{
     lifecycle::admission::OLDEST_SYSTEMD,
     name::NodeKey,
-    observation::facts::{Fact, HostFacts, UnitFact},
+    observation::facts::{CheckResult, Fact, HostFacts, UnitFact},
 };
 
 /// Whether the facts differ only in volatile values: clocks, timestamps, the leader and renewed
@@ -30,7 +30,9 @@ pub(crate) fn is_same(
 }
 
 fn steady(host: &HostFacts) -> HostFacts {
-    let mut host = host.clone();
+    // Fresh facts are compared with stored ones, so drop whatever is not stored.
+    let stored = serde_json::to_vec(host).expect("facts serialize to JSON");
+    let mut host: HostFacts = serde_json::from_slice(&stored).expect("stored facts can be loaded");
     host.now_ms = 0;
     // It matters only if the state is behind, which a refresh checks separately.
     host.generation = None;
@@ -40,15 +42,6 @@ fn steady(host: &HostFacts) -> HostFacts {
     // A missing node address, or one that a certificate lacks, shows in the plan.
     host.addresses.clear();
     host.sources.clear();
-    host.loopback_names.clear();
-    host.cut_off.clear();
-    host.leaderless_remote_voters.clear();
-    host.space.clear();
-    host.accounts.clear();
-    host.processes.clear();
-    host.ca_error.clear();
-    host.ca_firewalls.clear();
-    host.firewall = None;
     for file in host.files.values_mut() {
         file.modified_ms = 0;
         // Renewal changes the bytes of certificates and keys. Their relevant properties are
@@ -64,7 +57,6 @@ fn steady(host: &HostFacts) -> HostFacts {
             forget_run(unit);
         }
         unit.active_since_ms = unit.active_since_ms.min(1);
-        unit.reason.clear();
     }
     for certificate in host.certificates.values_mut() {
         certificate.fingerprint.clear();
@@ -72,7 +64,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         certificate.not_after_ms = 0;
         certificate.chain_not_after_ms = 0;
         // A renewal test that fails for long enough shows in the drift.
-        certificate.renewal_error.clear();
+        certificate.renewal = CheckResult::NotRun;
         certificate.renewal_fails_since_ms = 0;
     }
     let own = host.etcd.iter_mut().chain(&mut host.etcd_in_rotation);
@@ -80,11 +72,6 @@ fn steady(host: &HostFacts) -> HostFacts {
         etcd.leader_id = etcd.leader_id.min(1);
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;
-        etcd.revision = 0;
-        etcd.timed_out = false;
-        etcd.tls_fault = None;
-        etcd.cluster_version.clear();
-        etcd.storage_version.clear();
     }
     host
 }

@@ -3,6 +3,5 @@
 pub mod facts;
 mod machine;
 pub mod observed;
-pub mod previous_ca;
 
 pub use formats::generation;

@@ -121,14 +121,8 @@ pub(crate) fn unrenewable(
     now_ms: i64,
 ) -> Option<String> {
     let since_ms = certificate.renewal_fails_since_ms;
-    let is_failing = !certificate.renewal_error.is_empty() && now_ms - since_ms > FAILURE_GRACE_MS;
-    is_failing.then(|| {
-        format!(
-            "{what} could not be renewed since {}: {}",
-            rfc3339(since_ms),
-            certificate.renewal_error
-        )
-    })
+    let why = certificate.renewal.error().filter(|_| now_ms - since_ms > FAILURE_GRACE_MS)?;
+    Some(format!("{what} could not be renewed since {}: {why}", rfc3339(since_ms)))
 }
 
 /// The attribute, in every resource that has it.

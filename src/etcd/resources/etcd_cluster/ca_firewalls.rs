@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// there is such a host.
 pub(super) async fn add(ca: &Hosts, facts: &mut Facts) {
     let mut known = facts.values().filter_map(Fact::known);
-    if known.all(|host| host.ca_error.is_empty()) {
+    if known.all(|host| !host.ca_connection.has_failed()) {
         return;
     }
     let request = |key: &NodeKey| ObserveRequest {
@@ -33,7 +33,7 @@ pub(super) async fn add(ca: &Hosts, facts: &mut Facts) {
         .collect();
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact
-            && !host.ca_error.is_empty()
+            && host.ca_connection.has_failed()
         {
             host.ca_firewalls.clone_from(&firewalls);
         }

@@ -8,11 +8,14 @@ use host::proto::ObserveRequest;
 use planner::{
     etcd_cluster::{Desired, former_peer_ports, peer_ports},
     name::NodeKey,
-    observation::facts::Fact,
+    observation::facts::{Dial, Fact},
 };
 use tokio::time::timeout;
 
-use crate::remote::{facts::Facts, hosts::Hosts};
+use crate::remote::{
+    facts::{self, Facts},
+    hosts::Hosts,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// A listener closes by itself after this time, in case the provider is killed.
@@ -32,13 +35,8 @@ pub(super) async fn add(hosts: &Hosts, desired: &Desired, facts: &mut Facts) {
         let request = ObserveRequest { dials: dials.clone(), ..ObserveRequest::default() };
         let response = timeout(TIMEOUT, hosts.observe(key, request)).await;
         let response = response.ok().and_then(Result::ok).unwrap_or_default();
-        let failed = dials
-            .into_iter()
-            .filter(|port| !response.accepted.contains(port) && !response.refused.contains(port));
-        host.cut_off =
-            failed.map(|port| (port, "the probe could not be made".to_owned())).collect();
-        host.cut_off.extend(response.cut_off);
-        (host.accepted, host.refused) = (response.accepted, response.refused);
+        let failed = |port| (port, Dial::Unreachable("the probe could not be made".to_owned()));
+        host.dials = dials.into_iter().map(failed).chain(facts::dials(&response)).collect();
     });
     join_all(probes).await;
     listen(hosts, desired, &moving, 0).await;

@@ -12,12 +12,12 @@ use formats::{
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
-    AccountFact, Authentication, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall,
-    HostFacts, JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict, PortFact, Process,
-    SpaceFact, TlsFault, UnitFact,
+    AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact, FileFact,
+    FileKind, Firewall, HostFacts, JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict,
+    PortFact, PreviousCa, Process, SpaceFact, TlsFault, UnitFact,
 };
+use planner::observation::generation::Generation;
 pub(crate) use planner::observation::observed::Facts;
-use planner::observation::{generation::Generation, previous_ca::PreviousCa};
 
 use crate::{
     download::Architecture,
@@ -38,6 +38,7 @@ pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
 /// The facts of one host that concern `owner`.
 pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostFacts {
     let generation = response.files.pop_if(|file| file.path == Generation::path(owner));
+    let dials = dials(&response);
     let host = response.host.unwrap_or_default();
     let users = || response.users.iter().filter(|user| user.present);
     HostFacts {
@@ -49,9 +50,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         now_ms: host.now_ms,
         addresses: host.addresses,
         sources: addresses(response.sources),
-        cut_off: response.cut_off.into_iter().collect(),
-        accepted: response.accepted,
-        refused: response.refused,
+        dials,
         firewall: response.firewall.and_then(firewall),
         ca_firewalls: BTreeMap::new(),
         unresolved: response.unresolved,
@@ -105,15 +104,12 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
                 (fact.path, space)
             })
             .collect(),
-        ca_error: response
-            .issuers
-            .into_iter()
-            .next()
-            .map(|issuer| issuer.error)
-            .unwrap_or_default(),
+        ca_connection: CheckResult::reported(response.issuers.pop().map(|issuer| issuer.error)),
         users: users().map(|user| user.name.clone()).collect(),
         accounts: users().map(account).collect(),
-        processes: response.processes.into_iter().map(process).collect(),
+        processes: response
+            .has_all_processes
+            .then(|| response.processes.into_iter().map(process).collect()),
         jobs: response.jobs,
         backup_jobs: response.backup_jobs,
         ca_backup_jobs: response.ca_backup_jobs,
@@ -132,6 +128,13 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
             })
             .collect(),
     }
+}
+
+pub(crate) fn dials(response: &ObserveResponse) -> BTreeMap<String, Dial> {
+    let accepted = response.accepted.iter().map(|port| (port, Dial::Accepted));
+    let refused = response.refused.iter().map(|port| (port, Dial::Refused));
+    let failed = response.cut_off.iter().map(|(port, why)| (port, Dial::Unreachable(why.clone())));
+    accepted.chain(refused).chain(failed).map(|(port, dial)| (port.clone(), dial)).collect()
 }
 
 pub(crate) fn process(process: proto::EtcdProcess) -> Process {
@@ -230,10 +233,10 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
         key_matches: fact.key_matches,
         key_mode: fact.key_mode,
         key_user: fact.key_user,
-        chain_error: fact.chain_error,
+        chain: CheckResult::reported(fact.chain_error),
         mode: fact.mode,
         user: fact.user,
-        renewal_error: fact.renewal_error,
+        renewal: CheckResult::reported(fact.renewal_error),
         renewal_fails_since_ms: fact.renewal_fails_since_ms,
         chain_not_after_ms: fact.chain_not_after_ms,
     };
@@ -284,7 +287,9 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .map(|alarm| (alarm.member_id, Alarm::parse(&alarm.kind)))
             .collect(),
         linearizable: fact.linearizable,
-        denied: fact.denied,
+        permission: CheckResult::reported(
+            Some(fact.denied).filter(|error| fact.linearizable || !error.is_empty()),
+        ),
         presented_name: fact.presented_name,
         authentication: match fact.has_authentication {
             Some(true) => Authentication::Enabled,
@@ -319,7 +324,7 @@ fn ca(fact: proto::CaFact) -> CaFact {
         lacks_name: fact.lacks_name,
         closed: fact.closed,
         parts: fact.parts.into_iter().collect(),
-        trial_error: fact.trial_error,
+        signing: CheckResult::reported(fact.trial_error),
         intermediate_fingerprint: fact.intermediate_fingerprint,
         previous: fact.previous.map(previous_ca),
         request_pem: if fact.request_der.is_empty() {

@@ -107,7 +107,7 @@ pub(crate) fn add_last_result(root: &Root, fact: &mut CertificateFact) {
         // Ignore a result that predates the current certificate.
         fact.key_present && last_run.tried_ms >= fact.not_before_ms
     }) {
-        fact.renewal_error = last_run.error;
+        fact.renewal_error = Some(last_run.error);
         fact.renewal_fails_since_ms = last_run.fails_since_ms;
     }
 }
@@ -124,7 +124,7 @@ pub(crate) async fn confirm(root: &Root, fact: &mut CertificateFact) {
         force: true,
     };
     if attempt(root, &request).await.is_ok() {
-        fact.renewal_error.clear();
+        fact.renewal_error = Some(String::new());
         fact.renewal_fails_since_ms = 0;
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn certificates(
         let expected_names = subject(desired, key, role, &[]);
         let ip_addresses = sorted(&certificate.ip_addresses);
         let unlisted_sources = unlisted_sources(host, role, &ip_addresses);
-        if !certificate.chain_error.is_empty() {
+        if certificate.chain.has_failed() {
             found
                 .push(drifted(format!("{path} was not issued by {}", desired.issuer.name), remedy));
         } else if !certificate.key_matches {
@@ -91,9 +91,9 @@ pub(super) fn certificates(
 
 /// Whether a member can run with its current certificates, even if they are due for renewal.
 pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
-    Role::ALL.into_iter().all(|role| {
-        intact(desired, key, host, role).is_some_and(|fact| fact.chain_error.is_empty())
-    })
+    Role::ALL
+        .into_iter()
+        .all(|role| intact(desired, key, host, role).is_some_and(|fact| !fact.chain.has_failed()))
 }
 
 /// The certificate of a role, if it is [`loadable`] and has the name that others use after the
@@ -136,7 +136,7 @@ pub(super) fn loadable<'a>(
 /// connection.
 pub(super) fn is_accepted(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
     intact(desired, key, host, role).is_some_and(|fact| {
-        fact.chain_error.is_empty() && unlisted_sources(host, role, &fact.ip_addresses).is_empty()
+        !fact.chain.has_failed() && unlisted_sources(host, role, &fact.ip_addresses).is_empty()
     })
 }
 

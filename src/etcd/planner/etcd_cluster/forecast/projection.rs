@@ -33,7 +33,10 @@ use crate::{
     lifecycle::on_hosts::View,
     name::NodeKey,
     observation::{
-        facts::{EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact, UnitFact},
+        facts::{
+            CheckResult, EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact,
+            UnitFact,
+        },
         observed::Observed,
     },
 };
@@ -265,10 +268,11 @@ fn mark_certificates(stage: &Desired, key: &NodeKey, host: &mut HostFacts, is_fr
     for role in Role::ALL {
         let stem = stage.certificate_stem(key, role.as_str());
         if let Some(fact) = host.certificates.get_mut(&format!("{stem}.crt")) {
-            fact.chain_error.clear();
-            if is_from_former {
-                fact.chain_error.push_str("issued by the former CA");
-            }
+            fact.chain = if is_from_former {
+                CheckResult::Failed("issued by the former CA".to_owned())
+            } else {
+                CheckResult::Passed
+            };
         }
     }
 }

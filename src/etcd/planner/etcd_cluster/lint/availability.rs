@@ -20,7 +20,7 @@ pub(super) fn disrupt(
     tolerance: Option<usize>,
 ) -> Option<&'static str> {
     let response = evidence.observed.host(node).and_then(|host| host.etcd.as_ref());
-    if response.is_some_and(|etcd| !etcd.reachable && !etcd.denied.is_empty()) {
+    if response.is_some_and(|etcd| !etcd.reachable && etcd.permission.has_failed()) {
         return Some("its member denies health checks, so its return cannot be observed");
     }
     let quorum = evidence.quorum();

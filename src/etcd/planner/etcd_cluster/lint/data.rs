@@ -42,9 +42,8 @@ pub(super) fn remove_corrupt(
     id: u64,
 ) -> Option<&'static str> {
     let Evidence { desired, observed } = evidence;
-    let is_compared = observed
-        .member(node)
-        .is_some_and(|etcd| etcd.member_id == id && !etcd.data_hash.is_empty());
+    let is_compared =
+        observed.member(node).is_some_and(|etcd| etcd.member_id == id && etcd.data_hash.is_some());
     let is_wiped = observed.host(node).is_some() && !observed.has_data(desired, node);
     let is_justified = evidence.has_corrupt_alarm()
         && agreeing_quorum(evidence).is_some_and(|sound| !sound.contains(&id))
@@ -64,9 +63,8 @@ fn agreeing_quorum(evidence: Evidence<'_>) -> Option<BTreeSet<u64>> {
     let voters = evidence.voters();
     let mut groups: BTreeMap<(u64, &str), BTreeSet<u64>> = BTreeMap::new();
     for etcd in evidence.healthy() {
-        if voters.contains(&etcd.member_id) && !etcd.data_hash.is_empty() {
-            let group = groups.entry((etcd.cluster_id, &etcd.data_hash));
-            group.or_default().insert(etcd.member_id);
+        if let Some(hash) = etcd.data_hash.as_ref().filter(|_| voters.contains(&etcd.member_id)) {
+            groups.entry((etcd.cluster_id, hash)).or_default().insert(etcd.member_id);
         }
     }
     groups.into_values().find(|group| evidence.quorum().is_met_by(group.len()))

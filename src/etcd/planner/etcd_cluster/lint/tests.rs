@@ -365,7 +365,7 @@ fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
         let mut facts = observed(&desired(3));
         for (node, hash) in ["1", "2", "3"].into_iter().zip(hashes) {
             let etcd = etcd_mut(&mut facts, node);
-            hash.clone_into(&mut etcd.data_hash);
+            etcd.data_hash = Some(hash.to_owned()).filter(|hash| !hash.is_empty());
             etcd.alarms = vec![(0, Alarm::Corrupt)];
         }
         rule(&desired(3), &facts, step).is_none()

@@ -285,7 +285,10 @@ mod tests {
             desired, etcd_mut, host_mut, lose, observed, silence, stop, unit_mut, warned,
             without_quorum,
         },
-        observation::{facts::MemberFact, observed::Observed},
+        observation::{
+            facts::{CheckResult, MemberFact},
+            observed::Observed,
+        },
     };
 
     fn check(change: impl Fn(&mut Observed), expected: &Expect) {
@@ -437,8 +440,8 @@ mod tests {
     fn warns_once_about_hosts_that_cannot_reach_the_ca() {
         let closed = |observed: &mut Observed| {
             for node in ["2", "3"] {
-                host_mut(observed, node).ca_error =
-                    "https://10.0.1.10:9000: connection refused".to_owned();
+                host_mut(observed, node).ca_connection =
+                    CheckResult::Failed("https://10.0.1.10:9000: connection refused".to_owned());
             }
         };
         check(

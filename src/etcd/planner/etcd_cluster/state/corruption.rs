@@ -34,7 +34,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
         return None;
     }
     let hash = |key: &NodeKey| {
-        let etcd = state.member(key).filter(|etcd| !etcd.data_hash.is_empty())?;
+        let etcd = state.member(key).filter(|etcd| etcd.data_hash.is_some())?;
         let votes =
             matches!(state.standing(key), Standing::Voter(member) if member.id == etcd.member_id);
         (votes && state.is_healthy(key)).then_some((etcd.cluster_id, &etcd.data_hash))
@@ -98,7 +98,7 @@ mod tests {
         for (key, hash) in cluster.nodes.keys().zip(hashes) {
             let etcd = etcd_mut(&mut facts, key.as_str());
             etcd.alarms = vec![(0, super::Alarm::Corrupt)];
-            etcd.data_hash = (*hash).to_owned();
+            etcd.data_hash = Some((*hash).to_owned()).filter(|hash| !hash.is_empty());
         }
         planned(&cluster, &facts)
     }

@@ -29,7 +29,7 @@ pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
     }
     let members = state.hosts();
     let members = members.filter_map(|host| host.etcd.as_ref());
-    let denied = members.filter(|etcd| !etcd.denied.is_empty()).collect::<Vec<_>>();
+    let denied = members.filter(|etcd| etcd.permission.has_failed()).collect::<Vec<_>>();
     let own = common_name(&desired.name, Role::Client);
     let users: BTreeSet<&str> = if desired.trust == Trust::Kept {
         // The previous tool's certificates often have another name on each host.
@@ -37,7 +37,7 @@ pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
     } else {
         [own.as_str()].into()
     };
-    Some(explain(&users.into_iter().collect::<Vec<_>>(), &denied.first()?.denied))
+    Some(explain(&users.into_iter().collect::<Vec<_>>(), denied.first()?.permission.error()?))
 }
 
 /// Why etcd answers `denied` to certificates with these common names, and the commands that grant
@@ -119,12 +119,12 @@ mod tests {
             fixture::{desired, etcd_mut, lose_data, observed, planned, relist, silence, warned},
             state::status::status,
         },
-        observation::observed::Observed,
+        observation::{facts::CheckResult, observed::Observed},
     };
 
     fn deny(observed: &mut Observed, why: &str) {
         for node in ["1", "2", "3"] {
-            why.clone_into(&mut etcd_mut(observed, node).denied);
+            etcd_mut(observed, node).permission = CheckResult::reported(Some(why.to_owned()));
         }
     }
 
@@ -213,7 +213,8 @@ mod tests {
         let desired = desired(1);
         let mut facts = observed(&desired);
         silence(&mut facts, "1");
-        etcd_mut(&mut facts, "1").denied = "etcdserver: user name not found".to_owned();
+        etcd_mut(&mut facts, "1").permission =
+            CheckResult::Failed("etcdserver: user name not found".to_owned());
         expect![].assert_eq(&planned(&desired, &facts));
         expect![
             "0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: \

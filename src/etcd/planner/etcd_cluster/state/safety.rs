@@ -41,10 +41,9 @@ fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
 /// Like [`may_disrupt`], but based on the observation alone.
 pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
     let own = state.response(node);
-    if let Some(etcd) = own.filter(|etcd| etcd.hides_status()) {
+    if let Some(why) = own.filter(|etcd| !etcd.reachable).and_then(|etcd| etcd.permission.error()) {
         // Its return could not be observed.
-        let why = etcd.denied.clone();
-        return Err(Unsafe::Unanswered { why });
+        return Err(Unsafe::Unanswered { why: why.to_owned() });
     }
     check_quorum_without(state, node, &BTreeSet::new())?;
     if state.quorum().voters() > 1 {

@@ -120,7 +120,8 @@ pub(crate) fn why_not_healthy(state: &ClusterState<'_>, key: &NodeKey) -> String
                 format!("{label} has no quorum")
             }
             Some((_, etcd)) if etcd.hides_status() => {
-                format!("{label} denies access to its status ({})", etcd.denied)
+                let why = etcd.permission.error().unwrap_or_default();
+                format!("{label} denies access to its status ({why})")
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));

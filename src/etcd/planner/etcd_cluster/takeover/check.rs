@@ -141,8 +141,9 @@ pub(crate) fn check_change(
         let Some((host, origin)) = state.host(key).zip(state.origin(key)) else {
             continue;
         };
-        // A host that did not respond during the plan has no process list.
-        let refusal = Origin::find(desired, key, host).err().filter(|_| !host.processes.is_empty());
+        // A member that is merely down is reported as unhealthy.
+        let runs_etcd = host.processes.as_ref().is_some_and(|all| !all.is_empty());
+        let refusal = Origin::find(desired, key, host).err().filter(|_| runs_etcd);
         let refusal = refusal.map(|Problem { cause: why, hint, .. }| (why, hint));
         // The helper queries the member with the copies. The apply renews them, and stops no member
         // before it has an answer.

@@ -81,8 +81,7 @@ impl Credentials {
 
 /// `None` if the member's process was not observed.
 pub(super) fn options_of_origin(origin: &Origin, host: &HostFacts) -> Option<Values> {
-    let mut processes = host.processes.iter();
-    processes.find(|process| process.unit == origin.unit).map(options_of)
+    host.process(&origin.unit).map(options_of)
 }
 
 /// Why the member's certificates or etcd's authentication prevent a takeover, and a hint.
@@ -104,9 +103,7 @@ pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(Strin
             ),
         ));
     }
-    if etcd.denied.is_empty() {
-        return None;
-    }
+    let denied = etcd.permission.error()?;
     // Converging would also enable the option, and with it this check in
     // `accessController.ServeHTTP`.
     if !is_enabled(options, "client-cert-auth") {
@@ -121,7 +118,7 @@ pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(Strin
                 .to_owned(),
         ));
     }
-    let [why, commands] = permission::explain(&[etcd.presented_name.as_str()], &etcd.denied);
+    let [why, commands] = permission::explain(&[etcd.presented_name.as_str()], denied);
     (!etcd.reachable).then(|| (why, format!("As an etcd user with the root role, {commands}.")))
 }
 

@@ -60,8 +60,8 @@ impl Origin {
     pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Problem> {
         let node = &desired.nodes[key];
         let url = desired.peer_url(node);
-        let all = host.processes.iter();
-        let all: Vec<_> = all.map(|process| (process, options_of(process))).collect();
+        let processes = host.processes.as_deref().unwrap_or_default();
+        let all: Vec<_> = processes.iter().map(|process| (process, options_of(process))).collect();
         let has = |options: &Values, url: &str| urls(options, PEER_URLS).any(|other| other == url);
         let mut found = all.iter().filter(|(_, options)| has(options, &url));
         match (found.next(), found.next()) {
@@ -70,7 +70,7 @@ impl Origin {
                 format!("two etcd processes on the host have the peer URL {url}"),
                 "Stop the process that is not a member of the cluster.",
             ),
-            (None, _) => Err(not_found(&url, &host.processes)),
+            (None, _) => Err(not_found(&url, processes)),
         }
     }
 

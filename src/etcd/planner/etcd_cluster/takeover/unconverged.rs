@@ -27,8 +27,7 @@ pub(super) fn members<'a>(state: &'a ClusterState<'_>) -> Vec<Member<'a>> {
             Some(manifest) => manifest.origin?,
             None => Origin::find(state.desired, key, host).ok()?,
         };
-        let mut processes = host.processes.iter();
-        let process = processes.find(|process| process.unit == origin.unit);
+        let process = host.process(&origin.unit);
         let losses = process.map(|process| losses::find(state.desired, key, host, process));
         Some(Member { key, origin, process, losses: losses.unwrap_or_default() })
     };

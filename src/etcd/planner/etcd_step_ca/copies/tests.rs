@@ -8,7 +8,7 @@ use super::*;
 use crate::{
     etcd_step_ca::fixture::{describe_plan, key, read},
     lifecycle::on_hosts::OnHosts as _,
-    observation::facts::Fact,
+    observation::facts::{CheckResult, Fact},
 };
 
 fn second() -> NodeKey {
@@ -71,7 +71,7 @@ fn keys_that_differ_from_the_active_node_are_copied_again() {
     );
     let torn = |_: &mut HostFacts, second: &mut HostFacts| {
         let ca = second.ca.as_mut().expect("a CA");
-        ca.trial_error = "the password does not open the key".to_owned();
+        ca.signing = CheckResult::Failed("the password does not open the key".to_owned());
     };
     check(
         "1",
@@ -258,7 +258,7 @@ fn a_returning_node_gets_the_consumer_list_of_its_successor() {
 #[test]
 fn a_running_ca_with_damaged_keys_is_not_ready() {
     let [mut first, second] = pair_hosts();
-    first.ca.as_mut().expect("a CA").trial_error = "wrong password".to_owned();
+    first.ca.as_mut().expect("a CA").signing = CheckResult::Failed("wrong password".to_owned());
     assert_eq!(
         read(&two()).status(&pair(first, second)),
         "step-ca on node 1 (10.0.1.10) will not start again: wrong password"

@@ -7,10 +7,7 @@ use super::{config::Config, desired::Desired, names};
 use crate::{
     config::node::NodeConfig,
     lifecycle::on_hosts::View,
-    observation::{
-        facts::{Fact, HostFacts},
-        previous_ca::PreviousCa,
-    },
+    observation::facts::{Fact, HostFacts, PreviousCa},
 };
 
 fn previous(host: &HostFacts) -> Option<&PreviousCa> {

@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::observation::observed::Observed;
+use crate::observation::{facts::CheckResult, observed::Observed};
 
 #[test]
 fn reports_a_failing_renewal_within_hours() {
@@ -12,7 +12,8 @@ fn reports_a_failing_renewal_within_hours() {
         let mut facts = observed(&desired);
         let host = host_mut(&mut facts, "2");
         let certificate = host.certificates.get_mut(PEER).expect("a certificate");
-        "https://10.0.1.10:9000: connection refused".clone_into(&mut certificate.renewal_error);
+        certificate.renewal =
+            CheckResult::Failed("https://10.0.1.10:9000: connection refused".to_owned());
         certificate.renewal_fails_since_ms = NOW_MS;
         host.now_ms = NOW_MS + hours * 3_600_000;
         // An apply cannot open a port.
@@ -137,7 +138,7 @@ fn finds_certificates() {
         ],
     );
     let external_ca = |fact: &mut crate::observation::facts::CertificateFact| {
-        "CN=x is not signed by CN=main Root CA".clone_into(&mut fact.chain_error);
+        fact.chain = CheckResult::Failed("CN=x is not signed by CN=main Root CA".to_owned());
     };
     check(
         certificate(external_ca),

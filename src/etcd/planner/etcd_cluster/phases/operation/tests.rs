@@ -13,7 +13,7 @@ use crate::{
         plan::Plan,
         state::cluster::ClusterState,
     },
-    observation::observed::Observed,
+    observation::{facts::CheckResult, observed::Observed},
 };
 
 fn three(operation: Operation) -> (Desired, Observed) {
@@ -127,7 +127,7 @@ fn a_certificate_that_peers_reject_blocks_a_restart_but_not_a_reissue() {
     let stem = restart.certificate_stem(&key("2"), "peer");
     let certificates = &mut host_mut(&mut untrusted, "2").certificates;
     let peer = certificates.get_mut(&format!("{stem}.crt"));
-    peer.expect("a certificate").chain_error = "unknown issuer".to_owned();
+    peer.expect("a certificate").chain = CheckResult::Failed("unknown issuer".to_owned());
     host_mut(&mut unlisted, "2").sources = vec!["10.9.9.2".to_owned()];
     let reissue = desired(3).performing(Operation::ReissueCertificates);
     for (facts, why) in [(untrusted, "was not issued by"), (unlisted, "10.9.9.2")] {

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{self, desired, etcd_mut, observed, planned, warned},
-        observation::observed::Observed,
+        observation::{facts::CheckResult, observed::Observed},
     };
 
     fn as_root() -> Desired {
@@ -63,7 +63,8 @@ mod tests {
     fn a_cluster_that_denies_the_provider_is_repaired_in_the_same_apply() {
         let mut facts = observed(&desired(3));
         for node in ["1", "2", "3"] {
-            "etcdserver: user name not found".clone_into(&mut etcd_mut(&mut facts, node).denied);
+            etcd_mut(&mut facts, node).permission =
+                CheckResult::Failed("etcdserver: user name not found".to_owned());
         }
         assert_eq!(warned(&as_root(), &facts), "");
         fixture::lose_data(&desired(3), &mut facts, "3");

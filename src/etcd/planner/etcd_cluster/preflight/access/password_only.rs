@@ -138,16 +138,14 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
             ));
     }
     for key in state.nodes().filter(|_| desired.is_password_only) {
-        let etcd = state.response(key);
-        if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
+        if let Some(why) = state.response(key).and_then(|etcd| etcd.permission.error()) {
             problems
                 .warning(
                     ATTRIBUTE,
                     format!("Cluster {name}: {} denies the provider access", desired.label(key)),
                     format!(
-                        "The member does not run with the key in {} ({}).",
-                        desired.token_key_path(key),
-                        etcd.denied
+                        "The member does not run with the key in {} ({why}).",
+                        desired.token_key_path(key)
                     ),
                 )
                 .hint(format!(

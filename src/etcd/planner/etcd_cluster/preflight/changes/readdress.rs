@@ -105,7 +105,7 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problem
         let mut hosts = state.nodes().filter_map(|key| state.host(key));
         if has_lost_address(state, key)
             && former_peer_ports(desired).contains(&port)
-            && hosts.any(|host| host.accepted.contains(&port))
+            && hosts.any(|host| host.connects_to(&port))
         {
             problems
                 .error(

@@ -22,7 +22,7 @@ use crate::{
         takeover::check_originals,
     },
     lifecycle::on_hosts::{OnHosts as _, View},
-    observation::facts::EtcdFact,
+    observation::facts::{CheckResult, EtcdFact},
     release::version,
 };
 
@@ -116,7 +116,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
     // The planner leaves out steps that are not permitted, so forecast as if they were.
     let mut permitted = view.clone();
     for etcd in permitted.observed.answers_mut() {
-        etcd.denied.clear();
+        etcd.permission = CheckResult::Passed;
     }
     let needs_role = |step: &Step| match step {
         Step::PromoteLearner { node, .. } => !matches!(state.standing(node), Standing::Voter(_)),

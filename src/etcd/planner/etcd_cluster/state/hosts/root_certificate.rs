@@ -74,9 +74,7 @@ pub(crate) fn check_root(
 
 /// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.
 pub(crate) fn without_ca<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a NodeKey, &'a str)> {
-    let why = |key| Some((key, state.host(key)?.ca_error.as_str()));
-    let tried = state.nodes().filter_map(why);
-    tried.filter(|(_, why)| !why.is_empty()).collect()
+    state.nodes().filter_map(|key| Some((key, state.host(key)?.ca_connection.error()?))).collect()
 }
 
 /// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's

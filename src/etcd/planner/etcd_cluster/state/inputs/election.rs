@@ -13,7 +13,7 @@ pub fn election_wait(desired: &Desired, observed: &Observed) -> Duration {
     let (keys, quorum) = (|| desired.nodes.keys(), Quorum::of(desired.nodes.len()));
     let responses = keys().filter_map(|key| observed.member(key));
     let voters = responses
-        .filter(|etcd| !etcd.is_learner && etcd.alarms.is_empty() && etcd.denied.is_empty());
+        .filter(|etcd| !etcd.is_learner && etcd.alarms.is_empty() && !etcd.permission.has_failed());
     if !quorum.is_met_by(voters.count())
         || quorum.is_met_by(keys().filter(|key| observed.is_healthy(key)).count())
     {

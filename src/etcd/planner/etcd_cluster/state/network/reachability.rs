@@ -11,6 +11,7 @@ use crate::{
     },
     host::firewall,
     name::NodeKey,
+    observation::facts::Dial,
 };
 
 /// The peer addresses that the host of `key` probes. The node's own
@@ -48,9 +49,10 @@ const REJECTED: &str = "the port is open, but a firewall rejects the connection"
 /// Whether a firewall rejects the connections of one node to a port of another.
 fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey, port: u16) -> bool {
     let node = &state.desired.nodes[to];
-    let listens = state.host(to).is_some_and(|host| host.accepted.contains(&own_port(node, port)));
+    let listens = state.host(to).is_some_and(|host| host.connects_to(&own_port(node, port)));
     let advertised = host_port(&node.advertise, port);
-    listens && state.host(from).is_some_and(|host| host.refused.contains(&advertised))
+    listens
+        && state.host(from).is_some_and(|host| host.dials.get(&advertised) == Some(&Dial::Refused))
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has
@@ -100,7 +102,7 @@ fn blocked_connections<'a>(state: &'a ClusterState<'_>, number: u16) -> BlockedC
             if is_rejected(state, caller, key, number) {
                 return Some((caller, REJECTED));
             }
-            let why = state.host(caller)?.cut_off.get(&port)?;
+            let Dial::Unreachable(why) = state.host(caller)?.dials.get(&port)? else { return None };
             Some((caller, why.as_str()))
         });
         let callers: Vec<_> = callers.collect();
@@ -184,8 +186,9 @@ mod tests {
             *host_mut(&mut facts, node) = bare(&desired, &key(node));
         }
         let mut close = |from: &str, to: &str| {
-            let cut_off = &mut host_mut(&mut facts, from).cut_off;
-            cut_off.insert(to.to_owned(), "no answer".to_owned());
+            host_mut(&mut facts, from)
+                .dials
+                .insert(to.to_owned(), Dial::Unreachable("no answer".to_owned()));
         };
         close("1", "10.0.1.13:2380");
         close("2", "10.0.1.13:2380");
@@ -228,10 +231,10 @@ mod tests {
         let desired = desired.succeeding(&before);
         let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
-        host_mut(&mut facts, "1").refused.push(port.clone());
+        host_mut(&mut facts, "1").dials.insert(port.clone(), Dial::Refused);
         assert_eq!(cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]), [""; 0]);
         assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
-        host_mut(&mut facts, "2").accepted.push(port);
+        host_mut(&mut facts, "2").dials.insert(port, Dial::Accepted);
         expect![[r#"
             blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP ports 2480 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
         "#]].assert_eq(&planned(&desired, &facts));

@@ -59,7 +59,8 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
     {
         return Err(why);
     }
-    if let Some((_, _, etcd)) = all().find(|(_, _, etcd)| !etcd.denied.is_empty()) {
+    if let Some((etcd, why)) = all().find_map(|(_, _, etcd)| Some((etcd, etcd.permission.error()?)))
+    {
         let hint = if desired.migration.is_plaintext() {
             "Without TLS the provider cannot authenticate, so disable authentication for the \
              migration"
@@ -72,10 +73,7 @@ fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdF
         } else {
             "Set admin_user = \"root\""
         };
-        return Err(format!(
-            "the member at {endpoint} denies membership changes ({}). {hint}",
-            etcd.denied
-        ));
+        return Err(format!("the member at {endpoint} denies membership changes ({why}). {hint}"));
     }
     // The later checks need its alarms, which a response with an error lacks.
     let is_complete = |etcd: &&EtcdFact| etcd.health().is_healthy() && etcd.error.is_empty();
@@ -151,7 +149,7 @@ fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String>
         return None;
     }
     let runs = format!("the member at {endpoint} runs etcd {}", etcd.version);
-    if etcd.authentication == Authentication::Enabled || !etcd.denied.is_empty() {
+    if etcd.authentication == Authentication::Enabled || etcd.permission.has_failed() {
         return Some(format!(
             "{runs} with authentication, which etcd does not support beside 3.5 members. Run \
              `etcdctl auth disable`, which keeps all users and roles but gives every client full \

@@ -106,7 +106,8 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
         ("step-renew-k8s-peer.service", "Requires"),
     ];
     let dependents = dependents.map(|(unit, directive)| (unit.to_owned(), directive.to_owned()));
-    host_mut(&mut observed, "2").processes[0].dependents = dependents.clone().into();
+    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].dependents =
+        dependents.clone().into();
     let mut next = requested(3);
     next.adoption.retired = vec![(key("2"), "backup.timer".to_owned())];
     let errors = converge_errors(&before, &next, &observed);
@@ -118,7 +119,8 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
     assert!(diagnostics(&before, &observed).contains("which blocks converging"));
 
     let mut observed = previous_tool(&next);
-    host_mut(&mut observed, "2").processes[0].dependents = dependents.into();
+    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].dependents =
+        dependents.into();
     assert!(
         diagnostics(&next, &observed)
             .starts_with("Converging would stop other services on 10.0.1.12")
@@ -130,10 +132,10 @@ fn lost_options_block_converging_until_they_are_accepted() {
     let (before, mut observed) = adopted();
     let host = host_mut(&mut observed, "1");
     host.addresses.push("10.0.9.9".to_owned());
-    host.processes[0].configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
+    host.processes.get_or_insert_default()[0].configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
         listen-client-urls: https://0.0.0.0:2379,https://localhost:2379,http://127.0.0.1:4001\n";
     // Without a second address, a wildcard serves nothing more.
-    host_mut(&mut observed, "2").processes[0].configuration +=
+    host_mut(&mut observed, "2").processes.get_or_insert_default()[0].configuration +=
         "listen-client-urls: https://[::]:2379\n";
     let mut next = requested(3);
     expect![[r#"

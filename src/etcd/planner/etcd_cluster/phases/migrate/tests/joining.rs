@@ -3,7 +3,7 @@
 use formats::alarm::Alarm;
 
 use super::*;
-use crate::observation::facts::Authentication;
+use crate::observation::facts::{Authentication, CheckResult};
 
 #[test]
 fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
@@ -41,7 +41,7 @@ fn an_unsuitable_cluster_is_not_joined() {
         |etcd| *etcd = EtcdFact { error: "unknown issuer".to_owned(), ..EtcdFact::default() },
         |etcd| etcd.version = "3.3.27".to_owned(),
         |etcd| etcd.version = "3.6.16".to_owned(),
-        |etcd| etcd.denied = "permission denied".to_owned(),
+        |etcd| etcd.permission = CheckResult::Failed("permission denied".to_owned()),
         |etcd| etcd.alarms = vec![(1, Alarm::NoSpace)],
         |etcd| etcd.database_size_bytes = 3 << 30,
         |etcd| etcd.cluster_id += 1,
@@ -75,12 +75,12 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
         ("3.4.23", |etcd| etcd.authentication = Authentication::Disabled),
         ("3.4.45", |etcd| etcd.authentication = Authentication::Enabled),
         ("3.4.23", |etcd| {
-            etcd.denied = "permission denied".to_owned();
+            etcd.permission = CheckResult::Failed("permission denied".to_owned());
         }),
         ("3.4.23", |_| {}),
         ("3.5.21", |etcd| {
-            (etcd.denied, etcd.presented_name) =
-                ("user name is empty".to_owned(), "root".to_owned());
+            (etcd.permission, etcd.presented_name) =
+                (CheckResult::Failed("user name is empty".to_owned()), "root".to_owned());
         }),
         ("3.6.16", |_| {}),
         ("3.6.16", |etcd| etcd.downgrade_target = "3.5.0".to_owned()),

@@ -10,6 +10,7 @@ use crate::{
         spec::restore::Restore,
     },
     host::item::Item,
+    observation::facts::CheckResult,
 };
 
 #[test]
@@ -127,14 +128,17 @@ fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
         stop(&mut observed, node);
     }
     assert!(planned(&desired, &observed).contains("start"));
-    host_mut(&mut observed, "2").ca_error =
-        "https://10.0.1.10:9000 did not answer within 4 s".to_owned();
+    host_mut(&mut observed, "2").ca_connection =
+        CheckResult::Failed("https://10.0.1.10:9000 did not answer within 4 s".to_owned());
     expect![[r#"
         blocked: node 2 (10.0.1.12) cannot reach the CA main, so it could not renew its certificates: https://10.0.1.10:9000 did not answer within 4 s. Allow it to connect to that port, and apply again
     "#]].assert_eq(&planned(&desired, &observed));
     // An existing cluster is not blocked, and can still be changed.
     check(
-        |observed| host_mut(observed, "2").ca_error = "connection refused".to_owned(),
+        |observed| {
+            host_mut(observed, "2").ca_connection =
+                CheckResult::Failed("connection refused".to_owned());
+        },
         &expect![[""]],
     );
 }

@@ -162,12 +162,12 @@ fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
 fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
     let stem = desired.certificate_stem(key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
-    let chain_error = certificate.map_or("", |fact| &fact.chain_error);
+    let is_rejected = certificate.is_some_and(|fact| fact.chain.has_failed());
     // The chain was verified against the root named in the query, which at plan time is the old
     // CA's.
     match host.certificates.get(&desired.issuer.root_path()) {
-        Some(root) => root.present && chain_error.is_empty(),
-        None => !chain_error.is_empty(),
+        Some(root) => root.present && !is_rejected,
+        None => is_rejected,
     }
 }
 
@@ -183,7 +183,7 @@ pub fn has_left(state: &ClusterState<'_>) -> bool {
         let is_from_another = |role: &Role| {
             let stem = registered.certificate_stem(key, role.as_str());
             let certificate = host.certificates.get(&format!("{stem}.crt"));
-            certificate.is_some_and(|fact| !fact.chain_error.is_empty())
+            certificate.is_some_and(|fact| fact.chain.has_failed())
         };
         manifest.id == registered.id
             && manifest.issuer != issuer.name.as_str()

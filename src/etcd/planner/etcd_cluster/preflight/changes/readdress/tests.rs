@@ -16,7 +16,10 @@ use crate::{
         },
     },
     lifecycle::check::Stage,
-    observation::{facts::PortFact, observed::Observed},
+    observation::{
+        facts::{CheckResult, Dial, PortFact},
+        observed::Observed,
+    },
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-1-conf.yaml";
@@ -140,7 +143,7 @@ fn certificates_drop_old_names_after_the_restart() {
 #[test]
 fn member_is_not_readdressed_without_permission_to_update_it() {
     let (desired, mut observed) = changed(other_ports);
-    "permission denied".clone_into(&mut etcd_mut(&mut observed, "2").denied);
+    etcd_mut(&mut observed, "2").permission = CheckResult::Failed("permission denied".to_owned());
     let plan = crate::etcd_cluster::plan(&desired, &observed);
     let restarts = plan.steps.iter().filter(|step| step.disrupts());
     assert_eq!((restarts.count(), plan.blocked.len()), (0, 3), "{plan:?}");
@@ -259,8 +262,9 @@ fn refuses_ports_in_use_and_missing_addresses() {
     };
     assert_eq!(diagnostics(&moved, &|_| {}), ["Host 10.0.1.13 has no address 10.0.9.9"]);
     let directory_drift = |observed: &mut Observed| {
-        let cut_off = &mut host_mut(observed, "1").cut_off;
-        cut_off.insert("10.0.1.12:2480".to_owned(), "no answer".to_owned());
+        host_mut(observed, "1")
+            .dials
+            .insert("10.0.1.12:2480".to_owned(), Dial::Unreachable("no answer".to_owned()));
     };
     assert_eq!(diagnostics(&other_ports, &directory_drift), ["Members would not reach each other"]);
 }
@@ -339,10 +343,10 @@ fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
         refuse_duplicates(&ClusterState::new(&desired, observed), &mut problems);
         problems.has_errors()
     };
-    host_mut(&mut observed, "1").accepted = vec!["10.0.1.13:2380".to_owned()];
+    host_mut(&mut observed, "1").dials.insert("10.0.1.13:2380".to_owned(), Dial::Accepted);
     assert!(!is_refused(&observed), "the machine still has that address");
     host_mut(&mut observed, "3").addresses = vec!["10.0.2.13".to_owned()];
     assert!(is_refused(&observed));
-    host_mut(&mut observed, "1").accepted.clear();
+    host_mut(&mut observed, "1").dials.clear();
     assert!(!is_refused(&observed));
 }

@@ -11,7 +11,7 @@ use crate::{
         step::Step,
     },
     lifecycle::{assessment::Update, on_hosts::OnHosts as _},
-    observation::observed::Observed,
+    observation::{facts::CheckResult, observed::Observed},
 };
 
 /// A change of the configuration of a cluster, after `fault` has happened to it.
@@ -183,7 +183,8 @@ fn replacing_dead_members_passes_because_they_leave_first() {
 const NEEDS_ROLE: &str = "Cluster k8s: this change needs the etcd role root";
 
 fn deny(observed: &mut Observed) {
-    etcd_mut(observed, "1").denied = "etcdserver: user name not found".to_owned();
+    etcd_mut(observed, "1").permission =
+        CheckResult::Failed("etcdserver: user name not found".to_owned());
 }
 
 #[test]

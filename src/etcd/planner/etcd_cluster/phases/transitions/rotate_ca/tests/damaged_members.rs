@@ -9,7 +9,7 @@ use crate::{
         fixture::{crash_loop, host, lose_data, planned, stop, without_quorum},
         state::cluster::ClusterState,
     },
-    observation::observed::Observed,
+    observation::{facts::CheckResult, observed::Observed},
 };
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
@@ -54,7 +54,8 @@ fn peer_certificates_are_reissued_only_after_the_last_restart() {
         configurations(&ClusterState::new(&moving(), &observed(&desired(3)))).swap_remove(1);
     let mut facts = observed(&issued);
     for node in ["1", "2", "3"] {
-        "not signed by next".clone_into(&mut certificate(&mut facts, node, Role::Peer).chain_error);
+        certificate(&mut facts, node, Role::Peer).chain =
+            CheckResult::Failed("not signed by next".to_owned());
     }
     let reissued = |facts: &Observed| {
         let steps = plan(&issued, facts).steps.into_iter();
@@ -88,7 +89,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     // The apply is interrupted between the new certificate and the restart.
     let client = certificate(&mut facts, "2", Role::Client);
     client.error.clear();
-    "not signed by main".clone_into(&mut client.chain_error);
+    client.chain = CheckResult::Failed("not signed by main".to_owned());
     assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 2);
 }
 
@@ -231,7 +232,7 @@ fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
     // The apply is interrupted after the damaged certificate is replaced.
     let peer = certificate(&mut facts, "2", Role::Peer);
     peer.error.clear();
-    "not signed by main".clone_into(&mut peer.chain_error);
+    peer.chain = CheckResult::Failed("not signed by main".to_owned());
     assert!(configurations(&ClusterState::new(&configured, &facts))[0].restarts_together());
 }
 

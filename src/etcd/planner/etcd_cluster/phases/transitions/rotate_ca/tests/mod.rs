@@ -24,7 +24,10 @@ use crate::{
     },
     lifecycle::on_hosts::View,
     name::Name,
-    observation::{facts::Fact, observed::Observed},
+    observation::{
+        facts::{CheckResult, Fact},
+        observed::Observed,
+    },
 };
 
 /// Three members that rotate from the CA `main` to `next`.
@@ -229,7 +232,7 @@ fn members_with_expired_certificates_restart_together() {
     let host = host_mut(&mut facts, "1");
     for fact in host.certificates.values_mut().filter(|fact| fact.not_after_ms != 0) {
         fact.not_after_ms = host.now_ms + 1;
-        "not signed by main".clone_into(&mut fact.chain_error);
+        fact.chain = CheckResult::Failed("not signed by main".to_owned());
     }
     assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), 1);
     // If only one member's certificates have expired, the others keep serving.
@@ -287,7 +290,7 @@ fn no_certificate_is_requested_from_a_lost_ca() {
     let stage = &configurations(&ClusterState::new(&configured, &facts))[0];
     for fact in facts.hosts.values_mut() {
         if let Fact::Known(host) = fact {
-            host.ca_error = "connection refused".to_owned();
+            host.ca_connection = CheckResult::Failed("connection refused".to_owned());
         }
     }
     let steps = plan_without_ca(stage, &facts).steps;
@@ -341,7 +344,7 @@ fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
     for node in ["1", "2", "3"] {
         assert!(!has_left(&ClusterState::new(&registered, &facts)));
         for fact in host_mut(&mut facts, node).certificates.values_mut() {
-            "not signed by next".clone_into(&mut fact.chain_error);
+            fact.chain = CheckResult::Failed("not signed by next".to_owned());
         }
     }
     assert!(has_left(&ClusterState::new(&registered, &facts)));

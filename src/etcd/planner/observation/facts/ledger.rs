@@ -1,0 +1,32 @@
+//! The resource's entries in a host's ledger and journal.
+
+use serde::{Deserialize, Serialize};
+
+/// The ledger's entry of the resource.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct OwnerFact {
+    pub id: String,
+    /// The manifest that the provider wrote at its last change, as JSON.
+    pub manifest: String,
+}
+
+/// An unfinished creation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct JournalFact {
+    /// The ID that it generated for the resource.
+    pub id: String,
+    /// SHA-256 of its configuration.
+    #[serde(rename = "wish")]
+    pub fingerprint: String,
+    /// The user and machine that started it.
+    pub by: String,
+    /// Whether it has finished, although the resource is not yet known to be in a state.
+    #[serde(default, rename = "is_made")]
+    pub is_finished: bool,
+    /// When the entry was written, by the host's clock; 0 if an older version wrote it.
+    #[serde(default)]
+    pub since_ms: i64,
+    /// The `state_name` of the provider that wrote it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub state_name: String,
+}

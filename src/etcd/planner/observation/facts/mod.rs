@@ -1,0 +1,161 @@
+//! Facts that were observed on hosts. A fact may be out of date as soon as it is observed.
+//!
+//! A host that did not respond is [`Fact::Unknown`]. On one that did, a value that was not
+//! requested is `None`, and a check that was not made is [`CheckResult::NotRun`]. Timestamps are
+//! Unix time in milliseconds. The JSON of these types is a stored format.
+
+#![allow(missing_docs, reason = "some names need no explanation")]
+
+mod check_result;
+mod etcd;
+mod file;
+mod ledger;
+mod network;
+mod pki;
+mod service;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use formats::configuration::Configuration;
+pub use formats::health::MemberHealth;
+pub use planning::fact::Fact;
+use serde::{Deserialize, Serialize};
+
+pub use check_result::CheckResult;
+pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
+pub use file::{FileFact, FileKind, SpaceFact};
+pub use ledger::{JournalFact, OwnerFact};
+pub use network::{Dial, Firewall, PortConflict, PortFact};
+pub use pki::{CaFact, CertificateFact, PreviousCa};
+pub use service::{AccountFact, Process, UnitFact};
+
+/// One host, as reported by its helper.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HostFacts {
+    /// The output of `uname -m`.
+    pub architecture: String,
+    /// Name of process 1.
+    pub init: String,
+    /// Major version of systemd; 0 if unknown.
+    pub systemd_version: u32,
+    /// ID and `VERSION_ID` of os-release.
+    pub os: String,
+    /// `/etc/machine-id`.
+    pub machine_id: String,
+    /// The host's clock.
+    pub now_ms: i64,
+    /// IP addresses of its interfaces.
+    pub addresses: Vec<String>,
+    /// The source addresses of its connections to the other members. Empty in facts from older
+    /// versions.
+    #[serde(default)]
+    pub sources: Vec<String>,
+    /// Names that the host's `/etc/hosts` maps only to a loopback address, with that address. Not
+    /// stored.
+    #[serde(skip)]
+    pub loopback_names: BTreeMap<String, String>,
+    /// Files and directories by path; absent ones are not listed.
+    pub files: BTreeMap<String, FileFact>,
+    /// Units by name.
+    pub units: BTreeMap<String, UnitFact>,
+    /// Certificates by path.
+    pub certificates: BTreeMap<String, CertificateFact>,
+    /// The local member, if it was queried.
+    pub etcd: Option<EtcdFact>,
+    /// The local member as a client of another CA finds it, if an unfinished rotation or takeover
+    /// has made it reject the first query.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_in_rotation: Option<EtcdFact>,
+    /// The local CA, if it was queried.
+    pub ca: Option<CaFact>,
+    /// IDs of members on other hosts that responded to this host and have quorum. A refresh queries
+    /// only the members of an unfinished change.
+    #[serde(default, rename = "heard", skip_serializing_if = "BTreeSet::is_empty")]
+    pub healthy_remote_voters: BTreeSet<u64>,
+    /// IDs of voters on other hosts that completed a read but reported no leader, as during an
+    /// election. They are serving, although their votes cannot be relied on. Not stored.
+    #[serde(skip)]
+    pub leaderless_remote_voters: BTreeSet<u64>,
+    /// The responses of the members of a cluster that is being migrated, by the endpoint that this
+    /// host queried.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub old_members: BTreeMap<String, EtcdFact>,
+    /// Ports by number.
+    pub ports: BTreeMap<u16, PortFact>,
+    /// The resource's entry in this host's ledger.
+    pub owner: Option<OwnerFact>,
+    /// An unfinished creation of the resource on this host.
+    pub journal: Option<JournalFact>,
+    /// The record of the last completed update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<super::generation::Generation>,
+    /// The queried users that exist.
+    pub users: Vec<String>,
+    /// Details of those users. Not stored, because they matter only when a user is chosen.
+    #[serde(skip)]
+    pub accounts: BTreeMap<String, AccountFact>,
+    /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
+    #[serde(default)]
+    pub timer_helper: Option<bool>,
+    /// Its version, if it is another build than this provider's helper.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub other_timer_helper: String,
+    /// The result for each `address:port` that this host has dialled. Not stored.
+    #[serde(skip)]
+    pub dials: BTreeMap<String, Dial>,
+    /// The host firewall, if it was requested and detected. Not stored.
+    #[serde(skip)]
+    pub firewall: Option<Firewall>,
+    /// Advertised names of other members that do not resolve on this host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unresolved: Vec<String>,
+    /// File systems, by a path on them. Not stored, because free space changes constantly.
+    #[serde(skip)]
+    pub space: BTreeMap<String, SpaceFact>,
+    /// Whether a renewal could reach the CA from this host. Not stored.
+    #[serde(skip)]
+    pub ca_connection: CheckResult,
+    /// The firewalls on the CA's hosts, by host. Only observed if that has failed. Not stored.
+    #[serde(skip)]
+    pub ca_firewalls: BTreeMap<String, Firewall>,
+    /// Every running etcd, managed or not. Requested only for a takeover, and not stored.
+    #[serde(skip)]
+    pub processes: Option<Vec<Process>>,
+    /// The cron jobs, timers and renewers that other tools run for etcd.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<String>,
+    /// The `jobs` that appear to take backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backup_jobs: Vec<String>,
+    /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during
+    /// a takeover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_backup_schedule: bool,
+    /// The `jobs` that back a CA up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ca_backup_jobs: Vec<String>,
+    /// Whether an `etcd_backup_schedule` backs a CA up from this host. Only observed during a
+    /// takeover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ca_schedule: bool,
+    /// Other services that use the addresses of the member, or will at boot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub port_conflicts: Vec<PortConflict>,
+}
+
+impl HostFacts {
+    /// Whether this host has dialled an `address:port`, and was connected.
+    pub(crate) fn connects_to(&self, port: &str) -> bool {
+        self.dials.get(port) == Some(&Dial::Accepted)
+    }
+
+    /// The etcd process of a unit, if it was observed.
+    pub(crate) fn process(&self, unit: &str) -> Option<&Process> {
+        self.processes.as_ref()?.iter().find(|process| process.unit == unit)
+    }
+
+    /// The options in a member's configuration file, if its content was observed.
+    pub(crate) fn configuration(&self, path: &str) -> Option<Configuration<'_>> {
+        self.files.get(path)?.content.as_deref().map(Configuration::parse)
+    }
+}

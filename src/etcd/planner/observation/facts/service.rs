@@ -1,0 +1,107 @@
+//! Units, their processes and their users.
+
+use std::collections::BTreeMap;
+
+use formats::unit_state::{ActiveState, LoadState, UnitFileState};
+use serde::{Deserialize, Serialize};
+
+/// A running etcd process.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Process {
+    /// Its unit; empty if it has none.
+    pub unit: String,
+    /// Path of the binary.
+    pub executable: String,
+    /// The command line, starting with the binary.
+    pub arguments: Vec<String>,
+    /// The environment variables that are etcd options.
+    pub environment: BTreeMap<String, String>,
+    /// Text of its configuration file; empty if it has none.
+    pub configuration: String,
+    /// Whether it runs in a container.
+    pub is_contained: bool,
+    /// The environment files of its service.
+    pub environment_files: Vec<String>,
+    /// Whether its service starts at boot.
+    pub is_enabled: bool,
+    /// Units that systemd stops together with its service, each with the directive that says so.
+    pub dependents: BTreeMap<String, String>,
+    /// Whether its data has keys of the v2 API.
+    pub has_v2_keys: bool,
+}
+
+/// A user of the host.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccountFact {
+    /// The user ID.
+    pub uid: u32,
+    /// The ledger owners that use this account.
+    pub owners: Vec<String>,
+}
+
+/// A unit's state, in systemd's terms.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct UnitFact {
+    pub load_state: LoadState,
+    pub active_state: ActiveState,
+    pub unit_file_state: UnitFileState,
+    /// When it became active; 0 if it is inactive.
+    pub active_since_ms: i64,
+    /// SHA-256 of the main process's executable; empty if it does not run.
+    pub executable_sha256: String,
+    /// Drop-ins that systemd applies.
+    pub drop_ins: Vec<String>,
+    /// The service's effective commands, including drop-ins. Empty in facts from older versions.
+    #[serde(default)]
+    pub exec_start: Vec<String>,
+    /// The effective `User=`, including drop-ins; empty for root.
+    #[serde(default)]
+    pub user: String,
+    /// The user of the main process. Empty if it is not running, and in facts from older versions.
+    #[serde(default)]
+    pub runs_as: String,
+    /// The last journal message about why it is down. Not stored, because it changes constantly.
+    #[serde(skip)]
+    pub reason: String,
+    /// Why systemd could not set up its process. Only observed together with `reason`, and never
+    /// stored.
+    #[serde(skip)]
+    pub setup_error: String,
+    /// It is an active timer that will never fire again. A timer whose service is running does not
+    /// count, although systemd shows no next run for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_elapsed: bool,
+    /// It is a member that exits because its data is older than what its peers know of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stale_data: bool,
+}
+
+impl UnitFact {
+    /// Whether it has finished starting.
+    pub fn is_active(&self) -> bool {
+        self.active_state == ActiveState::Active
+    }
+
+    /// Whether it is running or starting.
+    pub fn is_up(&self) -> bool {
+        self.active_state.is_up()
+    }
+
+    /// Whether it must be stopped before its data is replaced.
+    pub(crate) fn needs_stop(&self) -> bool {
+        !self.active_state.is_stopped()
+    }
+
+    /// Why a timer will not fire even if it is started, as the predicate of a sentence.
+    pub(crate) fn timer_fault(&self) -> Option<String> {
+        if self.load_state != LoadState::Loaded {
+            return Some(format!("is not loaded ({})", self.load_state));
+        }
+        self.is_elapsed.then(|| "has no next run".to_owned())
+    }
+
+    /// Whether it will be started at boot.
+    pub fn is_enabled(&self) -> bool {
+        self.unit_file_state == UnitFileState::Enabled
+    }
+}
