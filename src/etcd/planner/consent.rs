@@ -49,7 +49,7 @@ impl Consent {
         self.0.is_empty()
     }
 
-    /// Adds the disruptions of another preview.
+    /// Adds the disruptions of another forecast.
     pub fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }

@@ -7,7 +7,7 @@ use runtime::diagnostics::sentence;
 use store::Kms;
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
-use crate::lifecycle::deletion::protected;
+use crate::on_hosts::deletion::protected;
 
 pub(crate) struct EtcdBackupKey;
 

@@ -19,7 +19,6 @@ mod etcd_snapshot;
 #[allow(clippy::mutable_key_type, reason = "the pin in a `Target` hashes by address")]
 mod etcd_status;
 mod etcd_step_ca;
-mod lifecycle;
 mod on_hosts;
 mod pki;
 mod product;

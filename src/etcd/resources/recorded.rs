@@ -11,7 +11,7 @@ use planner::{
     name::Name,
 };
 
-use crate::lifecycle::import;
+use crate::on_hosts::import;
 
 /// A resource with the user's arguments and the generated values.
 #[derive(Clone, Debug)]

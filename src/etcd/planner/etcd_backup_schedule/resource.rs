@@ -16,7 +16,7 @@ use crate::{
     lifecycle::{
         check::Stage,
         finding::with_new_hosts,
-        on_hosts::{OnHosts, Outlook},
+        on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
@@ -64,9 +64,9 @@ impl OnHosts for Desired {
         check(stage, view)
     }
 
-    fn outlook(view: &View) -> Outlook {
+    fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&view.desired, &with_new_hosts(view));
-        Outlook::of(&steps, blocked)
+        Forecast::of(&steps, blocked)
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {

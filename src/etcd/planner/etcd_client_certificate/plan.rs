@@ -152,7 +152,7 @@ mod tests {
         let mut view = View::of(changed.succeeding(&before), observation_of(host(&before)));
         view.before = Some(before);
         assert_eq!(
-            Desired::outlook(&view).steps,
+            Desired::forecast(&view).steps,
             [
                 "write the root certificate and the renewal units on node 1",
                 "write the root certificate and the renewal units on node 2",

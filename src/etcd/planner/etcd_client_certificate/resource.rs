@@ -16,7 +16,7 @@ use crate::{
     lifecycle::{
         check::{self, Stage},
         finding::{self, with_new_hosts},
-        on_hosts::{OnHosts, Outlook},
+        on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
@@ -82,13 +82,13 @@ impl OnHosts for Desired {
         check::run(&CHECKS, stage, view)
     }
 
-    fn outlook(view: &View) -> Outlook {
+    fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
-        let mut outlook = Outlook::of(&steps, blocked);
-        outlook
+        let mut forecast = Forecast::of(&steps, blocked);
+        forecast
             .steps
             .extend(reloaded(view).map(|unit| format!("reload {unit}, one host at a time")));
-        outlook
+        forecast
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {

@@ -17,7 +17,6 @@ use crate::{
         phases::plan::plan,
         plan::Plan,
         preflight::warnings::warnings,
-        preview::outlook,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
             defragmentation,
@@ -34,7 +33,7 @@ use crate::{
     },
     fixture::{nodes, written},
     host::rendered_file::sha256,
-    lifecycle::on_hosts::{Outlook, View},
+    lifecycle::on_hosts::{Forecast, View},
     name::NodeKey,
     observation::{
         facts::{
@@ -447,8 +446,8 @@ pub(crate) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> Stri
 }
 
 /// What a plan announces.
-pub(crate) fn forecast(desired: &Desired, observed: &Observed) -> Outlook {
-    outlook(&View::of(desired.clone(), observed.clone()))
+pub(crate) fn forecast(desired: &Desired, observed: &Observed) -> Forecast {
+    super::forecast::forecast(&View::of(desired.clone(), observed.clone()))
 }
 
 /// Runs one row of the table of preflight checks.

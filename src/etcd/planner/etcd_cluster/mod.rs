@@ -12,7 +12,6 @@ pub mod names;
 mod phases;
 mod plan;
 mod preflight;
-mod preview;
 mod questions;
 mod refusal;
 mod render;

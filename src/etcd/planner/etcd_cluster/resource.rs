@@ -9,13 +9,13 @@ use crate::{
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
         findings::drift::drift,
+        forecast::forecast,
         phases::{members::bootstrap::announce_creation, transitions::move_nodes},
         preflight::{
             View, check,
             hosts::{machine_loss, total_loss, unapplied::not_applied},
             new_cluster::unfinished_create::identified,
         },
-        preview::outlook,
         questions::Answers,
         spec::{adoption::Adoption, trust::Trust},
         state::{
@@ -28,7 +28,7 @@ use crate::{
     },
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, Outlook, PartialUpdate},
+        on_hosts::{Forecast, OnHosts, PartialUpdate},
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
@@ -129,8 +129,8 @@ impl OnHosts for Desired {
         check(stage, view)
     }
 
-    fn outlook(view: &View) -> Outlook {
-        outlook(view)
+    fn forecast(view: &View) -> Forecast {
+        forecast(view)
     }
 
     fn not_applied(&self, desired: &Self, observed: &Observed) -> Vec<String> {

@@ -21,7 +21,7 @@ use crate::{
     lifecycle::{
         check::{self, Stage},
         finding,
-        on_hosts::{OnHosts, Outlook},
+        on_hosts::{Forecast, OnHosts},
         volatile_facts,
     },
     name::{Name, NodeKey},
@@ -126,15 +126,15 @@ impl OnHosts for Desired {
         check::run(&CHECKS, stage, view)
     }
 
-    fn outlook(view: &View) -> Outlook {
+    fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&view.desired, &view.observed);
-        let mut outlook = Outlook::of(&steps, blocked);
+        let mut forecast = Forecast::of(&steps, blocked);
         // The hosts of new nodes have not been observed.
         let new = view.desired.nodes.keys();
         let new = new.filter(|key| !view.observed.hosts.contains_key(*key));
         let new = new.map(|key| announce_standby(&view.desired, key));
-        outlook.steps.splice(0..0, new);
-        outlook
+        forecast.steps.splice(0..0, new);
+        forecast
     }
 
     fn not_applied(&self, desired: &Self, observed: &Observed) -> Vec<String> {

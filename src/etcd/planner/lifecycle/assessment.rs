@@ -53,24 +53,24 @@ impl<D: OnHosts> Update<D> {
     pub fn assess(self) -> Assessment {
         let (view, mut problems) = (&self.view, self.problems);
         problems.extend(D::check(Stage::PlanChange, view));
-        let mut outlook = D::outlook(view);
-        problems.extend(outlook.problems);
+        let mut forecast = D::forecast(view);
+        problems.extend(forecast.problems);
         if !self.forgets_unreachable {
             problems.extend(check_departures(view));
         }
-        if let Some(warning) = outlook.refusal {
+        if let Some(warning) = forecast.refusal {
             problems.push(warning);
             return Assessment { problems, is_status_unknown: true, ..Assessment::default() };
         }
-        let place = if view.leaves_first() { 0 } else { outlook.steps.len() };
-        outlook.steps.splice(place..place, departures(view));
-        outlook.steps.splice(0..0, timer_helper::step(&view.observed));
+        let place = if view.leaves_first() { 0 } else { forecast.steps.len() };
+        forecast.steps.splice(place..place, departures(view));
+        forecast.steps.splice(0..0, timer_helper::step(&view.observed));
 
         let what = titled::<D>(view.desired.name().as_str());
         let are_steps_open = !self.pending.is_empty();
         if are_steps_open {
-            outlook.consent.extend(consent_if_rebuilt(view, &self.pending));
-            list_steps(&what, &outlook.steps, &mut problems);
+            forecast.consent.extend(consent_if_rebuilt(view, &self.pending));
+            list_steps(&what, &forecast.steps, &mut problems);
             problems.warning(
                 Path::NONE,
                 format!("{what}: a machine may be replaced"),
@@ -79,7 +79,7 @@ impl<D: OnHosts> Update<D> {
                  steps.",
             );
         }
-        let has_steps = !outlook.steps.is_empty() || self.has_drift;
+        let has_steps = !forecast.steps.is_empty() || self.has_drift;
         // The refreshed status describes the prior configuration, even if an interrupted apply
         // left no steps. An apply that reaches a host by a new route reports what it finds there.
         let is_status_unknown = has_steps
@@ -87,13 +87,13 @@ impl<D: OnHosts> Update<D> {
             || view.has_new_machine()
             || view.before.as_ref().is_some_and(|before| before.is_other(&view.desired));
         if is_status_unknown || are_steps_open || self.changes_state {
-            for reason in outlook.blocked {
+            for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
                 problems.warning(Path::NONE, summary, sentence(&reason));
             }
         }
-        let steps = has_steps.then_some(outlook.steps);
-        Assessment { steps, consent: outlook.consent, problems, are_steps_open, is_status_unknown }
+        let steps = has_steps.then_some(forecast.steps);
+        Assessment { steps, consent: forecast.consent, problems, are_steps_open, is_status_unknown }
     }
 }
 

@@ -141,7 +141,7 @@ pub(crate) fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -
     for key in keys {
         view.observed.replace_machine(key, Fact::Known(HostFacts::default()));
     }
-    D::outlook(&view).consent
+    D::forecast(&view).consent
 }
 
 /// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has

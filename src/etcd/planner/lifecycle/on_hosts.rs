@@ -133,7 +133,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn check(stage: Stage, view: &View<Self>) -> Problems;
 
     /// What an apply would do.
-    fn outlook(view: &View<Self>) -> Outlook;
+    fn forecast(view: &View<Self>) -> Forecast;
 
     /// The parts of a change that cannot be applied because hosts could not be observed.
     fn not_applied(&self, _desired: &Self, _observed: &Observed) -> Vec<String> {
@@ -441,9 +441,9 @@ pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     before.leaving(&view.desired).into_iter().map(describe).collect()
 }
 
-/// The preview of an apply.
+/// The forecast of an apply.
 #[derive(Clone, Debug, Default)]
-pub struct Outlook {
+pub struct Forecast {
     /// The steps, one sentence each.
     pub steps: Vec<String>,
     /// The disruptive ones among them, as the apply checks them.
@@ -457,8 +457,8 @@ pub struct Outlook {
     pub refusal: Option<Problem>,
 }
 
-impl Outlook {
-    /// A preview without a refusal.
+impl Forecast {
+    /// A forecast without a refusal.
     pub(crate) fn of(steps: &[impl ToString], blocked: Vec<String>) -> Self {
         Self { steps: steps.iter().map(ToString::to_string).collect(), blocked, ..Self::default() }
     }

@@ -49,7 +49,7 @@ pub fn is_only_step<D: OnHosts>(view: &View<D>) -> bool {
     let planned = || View { observed: view.known.clone(), ..view.clone() };
     !outdated(&view.known).is_empty()
         && view.desired.drift(&view.known).is_empty()
-        && D::outlook(&planned()).steps.is_empty()
+        && D::forecast(&planned()).steps.is_empty()
 }
 
 /// Records that the timers of all observed hosts run this helper.

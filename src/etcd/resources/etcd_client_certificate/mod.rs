@@ -27,8 +27,9 @@ use tf_plugin::provider::Change;
 
 use crate::{
     context::Context,
-    lifecycle::import,
-    on_hosts::{Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
+    on_hosts::{
+        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, import, run_steps,
+    },
     pki::revocation,
 };
 

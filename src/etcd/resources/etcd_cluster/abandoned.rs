@@ -15,8 +15,7 @@ use runtime::diagnostics::HostError;
 use super::{EtcdCluster, certify, observe};
 use crate::{
     context::Context,
-    lifecycle::{deletion, import},
-    on_hosts::{Target, observe::PROBE_TIMEOUT},
+    on_hosts::{Target, deletion, import, observe::PROBE_TIMEOUT},
     remote::{
         facts::Facts,
         hosts::{Hosts, observe_hosts},

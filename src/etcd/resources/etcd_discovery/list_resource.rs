@@ -13,7 +13,7 @@ use runtime::setup::ready;
 use tf_plugin::provider::{ListResource, Listed};
 
 use super::inventory::{Inventory, node_for_host};
-use crate::{context::Shared, etcd_status::HostAccess, lifecycle::identity};
+use crate::{context::Shared, etcd_status::HostAccess, on_hosts::identity};
 
 const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` \
                      command instead. See [Take over an existing \

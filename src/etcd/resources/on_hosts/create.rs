@@ -14,15 +14,14 @@ use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Job, Kind, Target, generation,
+    Job, Kind, Target, deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
-    resume,
+    reservation, resume,
     settings::Hosted as _,
     stored,
 };
 use crate::{
     context::{Context, Setup},
-    lifecycle::{creation, deletion},
     remote::{
         hosts::{Hosts, observe_hosts},
         session::{self, Locked},
@@ -85,10 +84,10 @@ async fn try_create<K: Kind>(
     // Before locking: find problems that the user must fix, and the order in which to lock the
     // machines.
     let view = admitted::<K>(&target, change).await?;
-    creation::begin(&context, &owner, &view.observed.hosts)?;
+    reservation::begin(&context, &owner, &view.observed.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
-        .map_err(|error| creation::start_failed(&target.desired, &error))?;
+        .map_err(|error| reservation::start_failed(&target.desired, &error))?;
     let outcome = create_locked::<K>(&context, &target, &locked, change).await;
     locked.release().await;
     outcome
@@ -134,7 +133,7 @@ async fn create_locked<K: Kind>(
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
     let (owner, fingerprint) = (target.desired.owner(), view.desired.creation_fingerprint());
-    let start_failed = |error| creation::start_failed(&target.desired, &error);
+    let start_failed = |error| reservation::start_failed(&target.desired, &error);
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
         .map_err(start_failed)?;

@@ -12,12 +12,8 @@ use planner::{
 use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Kind, Target, generation, settings::Hosted as _};
-use crate::{
-    context::Setup,
-    lifecycle::{deletion, outcome::deleted},
-    remote::session,
-};
+use super::{Kind, Target, deletion, generation, settings::Hosted as _};
+use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
 pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Problems {
@@ -64,8 +60,11 @@ pub(super) async fn delete<K: Kind>(
     setup: &Setup,
     current: Current<K::Config>,
 ) -> Outcome<K::Config> {
-    let result = try_delete::<K>(setup, &current).await;
-    deleted(current, result)
+    match try_delete::<K>(setup, &current).await {
+        Ok(warnings) => Outcome::absent(warnings),
+        // The next deletion resumes.
+        Err(problems) => Outcome::unchanged(current, problems),
+    }
 }
 
 async fn try_delete<K: Kind>(

@@ -17,16 +17,13 @@ use serde_json::Value as Json;
 use tf_plugin::provider::Change;
 
 use super::{
-    Kind, OBSERVE_TIMEOUT, Target,
+    Kind, OBSERVE_TIMEOUT, Target, identity,
     settings::{Hosted, with_settings, without_hosts},
     titled,
 };
-use crate::{
-    lifecycle::identity,
-    remote::{
-        hosts::{Hosts, observe_hosts},
-        requests::ensure,
-    },
+use crate::remote::{
+    hosts::{Hosts, observe_hosts},
+    requests::ensure,
 };
 
 pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {

@@ -4,13 +4,17 @@
 
 mod create;
 mod delete;
+pub(crate) mod deletion;
 mod generation;
+pub(crate) mod identity;
+pub(crate) mod import;
 mod joining;
 mod leaving;
 mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
+mod reservation;
 mod resume;
 mod settings;
 mod steps;
@@ -49,7 +53,6 @@ pub(crate) use target::{Read, Target};
 
 use crate::{
     context::{Context, Setup, Shared},
-    lifecycle::{identity, import, outcome::present},
     remote::{
         facts::Facts,
         hosts::{Hosts, observe_hosts},
@@ -367,7 +370,7 @@ fn stored<K: Kind>(
     K::set_installed(&mut values, ran.archives);
     record_observation::<K>(&mut values, desired, &observed);
     values.common_mut().reports.clear_drift();
-    present(values, observed.store(), diagnostics)
+    identity::present(values, observed.store(), diagnostics)
 }
 
 /// Implements Core's resource interface for a [`Kind`].

@@ -23,17 +23,16 @@ use runtime::{computed, setup::ready};
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    Kind, Read, Target, generation,
+    Kind, Read, Target, generation, identity,
     machines::Machines,
     observe::{probe, refuse_wrong_keys},
-    resume,
+    reservation, resume,
     settings::{Hosted as _, stores_settings},
     titled,
 };
 use crate::{
     clock::now_ms,
     context::{Setup, known_archives},
-    lifecycle::{creation, identity},
     remote::session,
 };
 
@@ -51,10 +50,10 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
     }
     let mut diagnostics = diagnostics.errors_since(&of_state);
     diagnostics.extend(K::check(&planned, &archives));
-    creation::note::<K::Desired>(setup, stored);
+    reservation::note::<K::Desired>(setup, stored);
     let mut private = change.private.clone();
     if change.is_creation() {
-        let protected = creation::check_replacement::<K::Desired>(setup, &change.private);
+        let protected = reservation::check_replacement::<K::Desired>(setup, &change.private);
         if protected.has_errors() {
             diagnostics.extend(protected);
         } else {
@@ -160,10 +159,10 @@ async fn observe<K: Kind>(
     let early = K::query_early(target, Stage::PlanCreation);
     let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
     resume::check_state::<K>(target, &mut facts).await;
-    creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
+    reservation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     // A resource that keeps its ID replaces nothing.
     if desired.id().is_empty() {
-        match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
+        match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
             Ok(id) => view.replaced = id,
             Err(protected) => return diagnostics.extend(protected),
         }
@@ -267,7 +266,7 @@ async fn plan_change<K: Kind>(
             let mut former = former.iter().flatten();
             !former.any(|(_, former)| former == port)
         });
-        creation::take_ports(&target.hosts, &ports, diagnostics);
+        reservation::take_ports(&target.hosts, &ports, diagnostics);
         K::query(&target, Stage::PlanChange, &mut view, &change.config, planned, diagnostics).await;
     }
     K::set_derived(planned, desired);

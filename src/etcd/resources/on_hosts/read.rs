@@ -14,15 +14,10 @@ use runtime::setup::{not_read, ready};
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{
-    Kind, Target, generation, observe::warn_unobserved, record_observation, settings::Hosted as _,
-    titled,
+    Kind, Target, deletion::is_protected, generation, identity::present, observe::warn_unobserved,
+    record_observation, reservation, settings::Hosted as _, titled,
 };
-use crate::{
-    clock::now_ms,
-    context::Setup,
-    lifecycle::{creation, deletion::is_protected, outcome::present},
-    remote::session,
-};
+use crate::{clock::now_ms, context::Setup, remote::session};
 
 pub(super) async fn read<K: Kind>(
     setup: &Setup,
@@ -31,7 +26,7 @@ pub(super) async fn read<K: Kind>(
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
     };
-    creation::note::<K::Desired>(setup, current.state.common());
+    reservation::note::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
         Ok(target) => target.hurried(),
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),

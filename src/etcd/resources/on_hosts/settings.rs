@@ -4,7 +4,7 @@ use model::{Attr, Model, Problems};
 use planner::config::common::Common;
 use tf_plugin::provider::{Change, Outcome};
 
-use crate::lifecycle::outcome::present;
+use super::identity::present;
 
 /// The model of a resource on hosts, which flattens [`Common`].
 pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {

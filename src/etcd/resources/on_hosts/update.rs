@@ -24,6 +24,7 @@ use super::{
     Job, Kind, RunResult, Target,
     create::recreate,
     generation,
+    identity::present,
     leaving::{check_leaving, leave, leaving, try_dead_hosts},
     machines::Machines,
     observe::unobserved,
@@ -32,7 +33,6 @@ use super::{
 };
 use crate::{
     context::{Setup, known_archives},
-    lifecycle::outcome::present,
     remote::session,
 };
 

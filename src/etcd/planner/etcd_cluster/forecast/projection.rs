@@ -1,4 +1,4 @@
-//! The facts that a preview plans from: those of the refresh, and those expected once a stage has
+//! The facts that a forecast plans from: those of the refresh, and those expected once a stage has
 //! converged.
 //!
 //! `ClusterState::after` covers the steps within one walk of the table. The next stage has another

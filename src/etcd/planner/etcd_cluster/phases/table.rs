@@ -1,4 +1,4 @@
-//! The order of all operations on a cluster. The preview and the apply both walk these tables.
+//! The order of all operations on a cluster. The forecast and the apply both walk these tables.
 
 use crate::etcd_cluster::phases::{
     draft::{Phase, When},
@@ -30,7 +30,7 @@ pub(crate) const TRANSITIONS: &[Transition] = &[
 /// The phases that bring a cluster to one configuration.
 ///
 /// Each phase appends its steps to the plan, and sees the state that the steps before it lead to.
-/// The preview lists all steps. An apply runs only the first wave, observes the cluster, and walks
+/// The forecast lists all steps. An apply runs only the first wave, observes the cluster, and walks
 /// the table again, so a phase runs only when the phases above it have nothing left to do. A gate
 /// can also keep the phases below it out of the plan.
 #[rustfmt::skip]

@@ -1,5 +1,5 @@
 //! The table of preflight checks for a cluster, and the stages at which each one runs. The checks
-//! of the planned steps read the forecast, so `preview` runs them.
+//! of the planned steps are in `forecast`.
 
 pub(crate) mod access;
 pub(crate) mod backup;

@@ -95,7 +95,7 @@ impl<'a> ClusterState<'a> {
 
     /// The state that is expected once `step` has succeeded.
     ///
-    /// Only the preview depends on it. Every step that changes the state ends its wave, and an
+    /// Only the forecast depends on it. Every step that changes the state ends its wave, and an
     /// apply observes the cluster again before the next one.
     pub(crate) fn after(&self, step: &Step) -> Self {
         let mut next = match step {

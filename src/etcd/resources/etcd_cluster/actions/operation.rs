@@ -9,7 +9,7 @@ use planner::{
     etcd_cluster::{Config, Desired, Observed, Operation, View},
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts as _, Outlook},
+        on_hosts::{Forecast, OnHosts as _},
     },
 };
 use runtime::{
@@ -97,7 +97,7 @@ pub(super) struct OperationAction {
 struct Admitted {
     target: Target<Desired>,
     view: View,
-    outlook: Outlook,
+    forecast: Forecast,
 }
 
 impl OperationAction {
@@ -114,7 +114,7 @@ impl OperationAction {
         }
     }
 
-    /// Observes the cluster, and runs the checks and the preview of an update.
+    /// Observes the cluster, and runs the checks and the forecast of an update.
     async fn admit(&self, context: &Arc<Context>, cluster: &Config) -> Result<Admitted, Problems> {
         let mut found = Problems::new();
         let read = config::read(cluster, &context.archives, &mut found);
@@ -142,16 +142,16 @@ impl OperationAction {
         if problems.has_errors() {
             return Err(problems);
         }
-        let outlook = Desired::outlook(&view);
-        if !outlook.blocked.is_empty() {
+        let forecast = Desired::forecast(&view);
+        if !forecast.blocked.is_empty() {
             let what = self.title(cluster);
-            return Err(blocked(&what, &outlook.blocked));
+            return Err(blocked(&what, &forecast.blocked));
         }
-        Ok(Admitted { target, view, outlook })
+        Ok(Admitted { target, view, forecast })
     }
 
     /// The steps as a paragraph of the plan.
-    async fn preview(&self, cluster: &Attr<Config>) -> Result<String, Problems> {
+    async fn forecast(&self, cluster: &Attr<Config>) -> Result<String, Problems> {
         let context = ready(&self.shared.get()).ok();
         let known = cluster.known().filter(|_| cluster.is_wholly_known());
         let Some((context, cluster)) = context.zip(known) else {
@@ -159,7 +159,7 @@ impl OperationAction {
                        or the provider's configuration."
                 .to_owned());
         };
-        let Admitted { target, outlook, .. } = Box::pin(self.admit(&context, cluster)).await?;
+        let Admitted { target, forecast, .. } = Box::pin(self.admit(&context, cluster)).await?;
         if self.operation == Operation::ReissueCertificates
             && let Err(why) = certify::registered(&target.ca, &target.desired).await
         {
@@ -167,14 +167,14 @@ impl OperationAction {
             let what = self.title(cluster);
             return Err(blocked(&what, &[reason]));
         }
-        Ok(format!("Steps:\n  - {}", outlook.steps.join("\n  - ")))
+        Ok(format!("Steps:\n  - {}", forecast.steps.join("\n  - ")))
     }
 
     async fn perform(&self, config: Arguments, progress: &Progress) -> Result<(), Problems> {
         let context = ready(&self.shared.get())?;
         let mut cluster = config.cluster.or_default();
         let what = self.title(&cluster);
-        let Admitted { target, view, outlook } = Box::pin(self.admit(&context, &cluster)).await?;
+        let Admitted { target, view, forecast } = Box::pin(self.admit(&context, &cluster)).await?;
         cluster.issuer_password = config.issuer_password;
 
         let owner = target.desired.owner();
@@ -187,7 +187,7 @@ impl OperationAction {
             locked: &locked,
             view,
             config: &cluster,
-            announced: Some(outlook.consent),
+            announced: Some(forecast.consent),
             is_partial: false,
         };
         let limits = context.limits(cluster.common.timeouts.limit(timeouts::Operation::Update));
@@ -261,7 +261,7 @@ impl Action for OperationAction {
         }
 
         // A warning is the only text that an action can add to a plan.
-        match self.preview(&config.cluster).await {
+        match self.forecast(&config.cluster).await {
             Ok(steps) => {
                 let effect = text(self.operation).effect;
                 found.warning(

@@ -86,7 +86,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle
     }
     match state.standing(key) {
         Standing::Voter(member) => Ok(member.id),
-        // In a preview, the earlier steps restore quorum.
+        // In a forecast, the earlier steps restore quorum.
         _ if !state.recovering().is_empty() => Ok(0),
         _ => Err(Obstacle::NoMemberList),
     }

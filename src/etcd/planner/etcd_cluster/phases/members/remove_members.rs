@@ -135,7 +135,7 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     Ok(retirements(&listed, state.quorum().voters()))
 }
 
-/// Previews the removal of live members after the steps of `plan` have joined all other nodes.
+/// Forecasts the removal of live members after the steps of `plan` have joined all other nodes.
 pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut live = state.listed_former();
     live.retain(|(former, _)| former.is_live);
@@ -434,7 +434,7 @@ mod tests {
     #[test]
     fn announces_that_a_scale_up_passes_through_two_voters() {
         let view = View { before: Some(desired(1)), ..View::of(desired(3), observed(&desired(1))) };
-        let steps = Desired::outlook(&view).steps;
+        let steps = Desired::forecast(&view).steps;
         let first_join = steps.iter().position(|step| step.ends_with("as a learner"));
         assert_eq!(
             steps[first_join.expect("a join") - 1],

@@ -85,7 +85,7 @@ mod tests {
         leaves(&mut facts, "");
         let view = View { before: Some(before), ..View::of(configured.clone(), facts.clone()) };
         assert_eq!(
-            Desired::outlook(&view).steps,
+            Desired::forecast(&view).steps,
             [
                 "issue the peer certificate of node 1",
                 "issue the server certificate of node 1",

@@ -1,4 +1,4 @@
-//! What a transition consists of: a list of stages, which the preview and the apply both follow.
+//! What a transition consists of: a list of stages, which the forecast and the apply both follow.
 
 use std::collections::VecDeque;
 
@@ -38,7 +38,7 @@ pub(crate) struct Progress<'a> {
     /// The latest observation, for the linter. Decisions read the state that is derived from it.
     pub(crate) observed: &'a Observed,
     pub(crate) is_creation: bool,
-    /// What the plan announced; `None` in a preview and in a creation.
+    /// What the plan announced; `None` in a forecast and in a creation.
     pub(crate) consent: Option<&'a Consent>,
 }
 

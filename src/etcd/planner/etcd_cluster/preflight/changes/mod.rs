@@ -5,4 +5,3 @@ pub(crate) mod combinations;
 pub(crate) mod membership;
 pub(crate) mod migration;
 pub(crate) mod readdress;
-pub(crate) mod steps;

@@ -147,7 +147,7 @@ impl Observed {
         self.member(key).is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
-    /// The facts expected after members are removed, for previewing the rest of a plan.
+    /// The facts expected after members are removed, for forecasting the rest of a plan.
     pub(crate) fn without_members(&self, leaves: impl Fn(u64) -> bool) -> Self {
         let mut after = self.clone();
         for etcd in after.answers_mut() {
@@ -178,7 +178,7 @@ impl Observed {
         observed
     }
 
-    /// The same facts with no node as the leader. Leadership can change at any time, so a preview
+    /// The same facts with no node as the leader. Leadership can change at any time, so a forecast
     /// must not depend on it.
     #[must_use]
     pub fn without_leader(&self) -> Self {

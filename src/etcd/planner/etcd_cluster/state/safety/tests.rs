@@ -162,7 +162,7 @@ fn corrupt_data_stops_everything() {
 }
 
 #[test]
-fn planned_repairs_count_only_in_the_preview() {
+fn planned_repairs_count_only_in_the_forecast() {
     let desired = desired(3);
     let mut observed = observed(&desired);
     stop(&mut observed, "3");

@@ -121,7 +121,7 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
 }
 
 #[test]
-fn the_preview_does_not_depend_on_the_leader() {
+fn the_forecast_does_not_depend_on_the_leader() {
     let mut desired = desired(3);
     let facts = observed(&desired);
     tuned(&mut desired);

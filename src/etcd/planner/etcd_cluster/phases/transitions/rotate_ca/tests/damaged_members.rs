@@ -97,11 +97,11 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
 fn rejoin_of_a_wiped_host_is_announced() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     *host_mut(&mut facts, "3") = bare(&configured, &key("3"));
-    let outlook = forecast(&configured, &facts);
-    assert_eq!(outlook.blocked, [""; 0]);
+    let announced = forecast(&configured, &facts);
+    assert_eq!(announced.blocked, [""; 0]);
     let join = Step::AddLearner { node: key("3") };
     let needed = join.grant().expect("a disruption").disruption;
-    assert!(outlook.consent.grant(&needed).is_some(), "{:?}", outlook.steps);
+    assert!(announced.consent.grant(&needed).is_some(), "{:?}", announced.steps);
     assert_eq!(warned(&configured, &facts).len(), 1, "the outage is announced");
 }
 
@@ -126,9 +126,9 @@ fn resumed_rotation_announces_other_repairs() {
             etcd.has_history = true;
         }
         assert_eq!(configurations(&ClusterState::new(&configured, &facts)).len(), remaining);
-        let outlook = forecast(&configured, &facts);
-        let grant = outlook.consent.grant(&Disruption::Compact);
-        assert!(grant.is_some(), "{:?}", outlook.steps);
+        let announced = forecast(&configured, &facts);
+        let grant = announced.consent.grant(&Disruption::Compact);
+        assert!(grant.is_some(), "{:?}", announced.steps);
     }
 }
 
@@ -152,12 +152,12 @@ fn a_majority_with_damaged_certificates_restarts_together() {
     {
         for role in Role::ALL {
             let (configured, facts) = (moving_with(members), damaged(members, nodes, role));
-            let outlook = forecast(&configured, &facts);
-            assert_eq!(outlook.blocked, [""; 0]);
+            let announced = forecast(&configured, &facts);
+            assert_eq!(announced.blocked, [""; 0]);
             assert!(
-                outlook.consent.grant(&Disruption::RestartAll).is_some(),
+                announced.consent.grant(&Disruption::RestartAll).is_some(),
                 "{nodes:?} {role}: {:?}",
-                outlook.steps
+                announced.steps
             );
             if configured.nodes.keys().any(|key| facts.is_healthy(key)) {
                 assert_eq!(
@@ -225,9 +225,9 @@ fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
     );
     crash_loop(&mut facts, "2");
     without_quorum(&mut facts);
-    let outlook = forecast(&configured, &facts);
-    assert_eq!(outlook.blocked, [""; 0]);
-    assert!(outlook.consent.grant(&Disruption::RestartAll).is_some());
+    let announced = forecast(&configured, &facts);
+    assert_eq!(announced.blocked, [""; 0]);
+    assert!(announced.consent.grant(&Disruption::RestartAll).is_some());
 
     // The apply is interrupted after the damaged certificate is replaced.
     let peer = certificate(&mut facts, "2", Role::Peer);
@@ -255,13 +255,13 @@ fn a_split_brain_blocks_the_full_restart() {
     for etcd in facts.answers_mut() {
         etcd.members.truncate(1);
     }
-    let outlook = forecast(&moving(), &facts);
+    let announced = forecast(&moving(), &facts);
     assert!(
-        outlook.blocked.iter().any(|reason| reason.starts_with("split brain: ")),
+        announced.blocked.iter().any(|reason| reason.starts_with("split brain: ")),
         "{:?}",
-        outlook.blocked
+        announced.blocked
     );
-    assert_eq!(outlook.consent.grant(&Disruption::RestartAll), None);
+    assert_eq!(announced.consent.grant(&Disruption::RestartAll), None);
 
     // The member was forced after a plan that announced the outage.
     let view = View::of(moving(), damaged(3, &["2", "3"], Role::Client));

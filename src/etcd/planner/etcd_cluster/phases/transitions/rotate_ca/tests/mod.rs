@@ -100,10 +100,10 @@ fn an_interrupted_rotation_resumes() {
 
 /// The announced steps, and a line for each blocker.
 fn announced(desired: &Desired, observed: &Observed) -> String {
-    let outlook = forecast(desired, observed);
-    let blocked = outlook.blocked.into_iter();
+    let announced = forecast(desired, observed);
+    let blocked = announced.blocked.into_iter();
     let blocked = blocked.map(|reason| format!("blocked: {reason}"));
-    outlook.steps.into_iter().chain(blocked).collect::<Vec<_>>().join("\n")
+    announced.steps.into_iter().chain(blocked).collect::<Vec<_>>().join("\n")
 }
 
 /// The warnings of a plan, abbreviated.

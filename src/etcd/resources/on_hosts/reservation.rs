@@ -13,9 +13,9 @@ use runtime::{
     setup::ready,
 };
 
+use super::deletion::protected;
 use crate::{
     context::{Context, Setup, When},
-    lifecycle::deletion::protected,
     remote::{facts::Facts, hosts::Hosts},
 };
 

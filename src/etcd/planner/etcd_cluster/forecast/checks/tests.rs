@@ -46,7 +46,7 @@ fn reported(view: &View) -> Vec<String> {
 }
 
 fn announces(view: &View, sentence: &str) {
-    let steps = Desired::outlook(view).steps;
+    let steps = Desired::forecast(view).steps;
     assert!(steps.iter().any(|step| step == sentence), "{steps:#?}");
 }
 
@@ -99,7 +99,7 @@ fn membership_changes_count_an_unreachable_member() {
 #[test]
 fn a_scale_up_is_announced_after_the_repairs_that_precede_it() {
     let view = view(&desired(3), desired(5), |observed| stop(observed, "2"));
-    let steps = crate::etcd_cluster::preview::outlook(&view).steps;
+    let steps = crate::etcd_cluster::forecast::forecast(&view).steps;
     let position = |start: &str| {
         let found = steps.iter().position(|step| step.starts_with(start));
         found.unwrap_or_else(|| panic!("no step \"{start}\" in {steps:#?}"))
@@ -255,7 +255,7 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
     );
     let upgraded = recover("3.5.35");
     assert_eq!(reported(&upgraded), [""; 0]);
-    let steps = Desired::outlook(&upgraded).steps;
+    let steps = Desired::forecast(&upgraded).steps;
     assert_eq!(steps[0], "install etcd 3.5.35 on node 1");
     assert!(
         steps

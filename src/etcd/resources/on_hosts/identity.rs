@@ -1,7 +1,8 @@
 //! The identity by which Terraform Core imports and lists a resource on hosts.
 
-use model::{Attr, Model, Value};
+use model::{Attr, Model, Problems, Value};
 use planner::config::common::Common;
+use tf_plugin::provider::Outcome;
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Identity {
@@ -23,4 +24,14 @@ pub(crate) fn of(state: &Common) -> Value {
     }
     let (name, hosts) = (state.name.clone(), hosts(state).into());
     Identity { name, hosts }.to_value()
+}
+
+/// An object on hosts, with its identity.
+pub(crate) fn present<M: Model + AsRef<Common>>(
+    state: M,
+    private: Vec<u8>,
+    diagnostics: Problems,
+) -> Outcome<M> {
+    let identity = of(state.as_ref());
+    Outcome { state: Some(state), private, identity, diagnostics }
 }

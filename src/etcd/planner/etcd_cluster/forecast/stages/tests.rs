@@ -21,8 +21,8 @@ fn running(members: usize, version: &str) -> Desired {
     desired(members).with(|next| next.version = Version::parse(version).expect("a version"))
 }
 
-fn forecast(before: &Desired, after: Desired, facts: Observed) -> Forecast {
-    Forecast::of(&View {
+fn forecast(before: &Desired, after: Desired, facts: Observed) -> StageWalks {
+    StageWalks::of(&View {
         before: Some(before.clone()),
         known: facts.clone(),
         ..View::of(after.succeeding(before), facts)
@@ -30,7 +30,7 @@ fn forecast(before: &Desired, after: Desired, facts: Observed) -> Forecast {
 }
 
 /// The lines from the second version hop on.
-fn later_hops(forecast: &Forecast) -> String {
+fn later_hops(forecast: &StageWalks) -> String {
     let lines = forecast.lines.iter().map(String::as_str);
     let lines = lines.skip_while(|line| !line.starts_with("continue to"));
     lines.collect::<Vec<_>>().join("\n")

@@ -9,7 +9,7 @@ use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
-        forecast::{Forecast, Walk},
+        forecast::stages::{StageWalks, Walk},
         plan::Plan,
         spec::config::Config,
         state::{
@@ -33,7 +33,7 @@ pub(crate) fn warn(view: &View<Desired>, steps: &[Step], problems: &mut Problems
 }
 
 /// Refuses an update whose forecast has a step that would fail.
-pub(crate) fn refuse(view: &View<Desired>, forecast: &Forecast, problems: &mut Problems) {
+pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, problems: &mut Problems) {
     let desired = &view.desired;
     // With other certificates, the apply sees other members and permissions than the refresh did.
     let changes_credentials = desired.change.former_issuer.is_some() || desired.change.was_kept;
@@ -156,7 +156,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         | Step::ClaimCreation { .. }
         | Step::MoveLeader { .. } => false,
     };
-    Forecast::of(&permitted).steps.into_iter().find(needs_role).map(|step| step.to_string())
+    StageWalks::of(&permitted).steps.into_iter().find(needs_role).map(|step| step.to_string())
 }
 
 /// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in

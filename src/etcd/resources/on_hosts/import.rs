@@ -14,9 +14,9 @@ use planner::{
 use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Import, Outcome};
 
+use super::identity::{Identity, present};
 use crate::{
     context::{Context, Setup},
-    lifecycle::{identity::Identity, outcome::present},
     remote::hosts::{Hosts, observe_hosts},
     x509::ca_certificate,
 };
@@ -30,7 +30,7 @@ const LOGIN: [AttributeName; 3] = [IssuerNode::USER, IssuerNode::SSH_PROFILE, Is
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parses an import ID or identity into a name and hosts.
-pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
+fn split(target: &Import) -> Option<(String, Vec<String>)> {
     let (name, hosts) = match target {
         Import::Id(id) => {
             id.split_once('@').map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?
@@ -256,6 +256,28 @@ mod tests {
         assert_eq!(id("k8s@a, b"), Some(("k8s".to_owned(), vec!["a".to_owned(), "b".to_owned()])));
         for bad in ["k8s", "k8s@", "@a", ""] {
             assert_eq!(id(bad), None, "{bad}");
+        }
+    }
+
+    mod properties {
+        use property::check_mutations;
+
+        use super::*;
+
+        #[test]
+        fn an_import_id_and_its_identity_name_the_same_resource() {
+            check_mutations(1000, &["k8s@10.0.1.10, db2.example,fd00::1"], |id| {
+                let Some((name, hosts)) = split(&Import::Id(id.to_owned())) else {
+                    return false;
+                };
+                assert!(!name.is_empty() && hosts.iter().all(|host| !host.is_empty()));
+                let identity = Value::object([
+                    (Identity::NAME.as_str(), Value::String(name.clone())),
+                    (Identity::HOSTS.as_str(), Value::String(hosts.join(","))),
+                ]);
+                assert_eq!(split(&Import::Identity(identity)), Some((name, hosts)));
+                true
+            });
         }
     }
 }
