@@ -5,14 +5,18 @@ use std::collections::BTreeMap;
 use formats::unit_state::{ActiveState, LoadState, UnitFileState};
 
 use crate::{
-    config::node::NodeConfig,
+    config::{common::Common, node::NodeConfig},
     host::rendered_file::sha256,
     lifecycle::{
-        assessment::Update,
+        assessment::{Assessment, Course, Update},
+        machines::Machines,
         on_hosts::{OnHosts, View},
     },
     name::{Name, NodeKey},
-    observation::facts::{FileFact, HostFacts, UnitFact},
+    observation::{
+        facts::{FileFact, HostFacts, UnitFact},
+        observed::Observed,
+    },
     pki::issuer::Issuer,
 };
 
@@ -75,14 +79,21 @@ pub(crate) fn bare() -> HostFacts {
 
 impl<D: OnHosts> Update<D> {
     /// An update without drift or new machines.
-    pub(crate) fn of(view: View<D>) -> Self {
+    pub(crate) fn unchanged(desired: D, known: Observed) -> Self {
         Self {
-            view,
-            pending: Vec::new(),
-            has_drift: false,
-            changes_state: false,
-            forgets_unreachable: false,
-            problems: model::Problems::new(),
+            prior: Common::default(),
+            configured: Common::default(),
+            before: Some(desired.clone()),
+            desired: Ok(desired),
+            refreshed: known.clone(),
+            machines: Machines { known, ..Machines::default() },
+            stores_settings: false,
         }
+    }
+
+    /// The plan of such an update, with these observations.
+    pub(crate) fn assess_view(view: View<D>) -> Assessment {
+        let update = Self::unchanged(view.desired.clone(), view.known.clone());
+        update.assess(&Course::InPlace(Box::new(view)), false, model::Problems::new())
     }
 }

@@ -26,6 +26,7 @@ use crate::{
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_backup_schedule";
     const WHAT: &'static str = "backup schedule";
+    const POSSIBLE_EFFECT: &'static str = "take a backup";
     const MAY_LEAVE: bool = true;
     /// The hosts, if [`needs_other_paths`](super::needs_other_paths).
     type Answers = Option<Observed>;
@@ -56,7 +57,7 @@ impl OnHosts for Desired {
         Self { id: String::new(), record: String::new(), ..self.clone() }
     }
 
-    fn announce_creation(&self) -> Vec<String> {
+    fn announce_creation(&self, _: &Self::Answers) -> Vec<String> {
         announce_creation(self)
     }
 

@@ -27,6 +27,7 @@ use crate::{
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_client_certificate";
     const WHAT: &'static str = "client certificate";
+    const POSSIBLE_EFFECT: &'static str = "reissue certificates";
     const MAY_LEAVE: bool = true;
     // A host that is only rebooting would keep its access to the cluster.
     const LEAVES_DEAD_HOSTS: bool = false;
@@ -66,7 +67,7 @@ impl OnHosts for Desired {
         Self { id: String::new(), record: String::new(), is_changed: false, ..self.clone() }
     }
 
-    fn announce_creation(&self) -> Vec<String> {
+    fn announce_creation(&self, (): &()) -> Vec<String> {
         let nodes = self.nodes.keys().map(|key| {
             let (label, cluster) = (self.label(key), &self.cluster.name);
             let with = if self.has_timers { "with" } else { "without" };

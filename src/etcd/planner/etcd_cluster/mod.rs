@@ -106,6 +106,7 @@ pub use planning::private_state::TooNew;
 pub(crate) use preflight::access::password_only::is_open;
 pub(crate) use render::certificate::split_sans;
 pub(crate) use state::inputs::membership::label as member_label;
+pub use state::status::has_lost_quorum;
 pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;
 pub(crate) use takeover::{access_refusal, other_route, read_options};

@@ -57,6 +57,8 @@ pub struct Answers {
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// That backup is only the latest one so far, and the apply chooses again.
     pub is_backup_moving: bool,
+    /// The users and roles that were saved beside that backup are unusable.
+    pub lacks_saved_rules: bool,
     /// The backup that the `restore` block selects now, if an unfinished recovery has used one.
     pub configured_backup: Option<String>,
     /// The hosts of members that an unfinished creation left behind.

@@ -21,7 +21,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             lineage::{has_unfinished_recovery, recovering},
-            status::{Unavailable, status, unavailable},
+            status::status,
         },
         steady::is_same,
         takeover,
@@ -37,6 +37,7 @@ use crate::{
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_cluster";
     const WHAT: &'static str = "cluster";
+    const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
     const HOLDS_DATA: bool = true;
@@ -75,16 +76,18 @@ impl OnHosts for Desired {
         machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
-    fn recreated(&self, desired: &Self, known: &Observed) -> Option<Self> {
-        total_loss::is_accepted(self, desired, known).then(|| recovering(desired, self))
+    fn recreated(&self, desired: &Self, known: &Observed, stage: Stage) -> Option<Self> {
+        let is_accepted = total_loss::is_accepted(self, desired, known);
+        let mut recovery = is_accepted.then(|| recovering(desired, self))?;
+        // The state pins the backup of the last restore. A plan selects one again.
+        if let Some(restore) = recovery.restore.as_mut().filter(|_| stage == Stage::PlanChange) {
+            restore.unpin();
+        }
+        Some(recovery)
     }
 
     fn is_on(&self, host: &HostFacts) -> bool {
         host.owner.is_some() && !has_unfinished_recovery(host, self.identity())
-    }
-
-    fn is_split(&self, desired: &Self) -> bool {
-        move_nodes::applies(self, desired)
     }
 
     fn partial_updates(
@@ -118,11 +121,13 @@ impl OnHosts for Desired {
         })
     }
 
-    fn announce_creation(&self) -> Vec<String> {
+    fn announce_creation(&self, answers: &Answers) -> Vec<String> {
         if self.trust == Trust::Kept {
             return takeover::announce(self);
         }
-        announce_creation(self)
+        let note = "keep the users and roles of the snapshot, because the saved ones are unusable";
+        let note = answers.lacks_saved_rules.then(|| note.to_owned());
+        announce_creation(self).into_iter().chain(note).collect()
     }
 
     fn check(stage: Stage, view: &View) -> Problems {
@@ -143,10 +148,6 @@ impl OnHosts for Desired {
 
     fn status(&self, observed: &Observed) -> String {
         status(&ClusterState::new(self, observed))
-    }
-
-    fn has_lost_quorum(&self, observed: &Observed) -> bool {
-        unavailable(&ClusterState::new(self, observed)) == Some(Unavailable::QuorumLost)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

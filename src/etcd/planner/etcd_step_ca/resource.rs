@@ -36,6 +36,8 @@ use crate::{
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_step_ca";
     const WHAT: &'static str = "CA";
+    const POSSIBLE_EFFECT: &'static str = "restart step-ca";
+    const FAILS_OVER: bool = true;
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
     // No member would trust the root of a recreated CA.
@@ -72,11 +74,6 @@ impl OnHosts for Desired {
         others.cloned().collect()
     }
 
-    /// Any single node can be skipped, because the change may be a failover from it.
-    fn can_spare(&self, _key: &NodeKey) -> bool {
-        self.nodes.len() > 1
-    }
-
     fn creation_fingerprint(&self) -> String {
         self.fingerprint()
     }
@@ -97,7 +94,7 @@ impl OnHosts for Desired {
         }
     }
 
-    fn announce_creation(&self) -> Vec<String> {
+    fn announce_creation(&self, _: &Self::Answers) -> Vec<String> {
         let active = self.label(&self.active);
         let keys = match (&self.origin.import, &self.origin.parent_root) {
             _ if self.restore.is_some() => "restore from a backup the keys and",

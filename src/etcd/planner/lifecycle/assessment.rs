@@ -1,43 +1,72 @@
-//! The plan of an update, from what has been observed: its steps, consent, problems and unknown
-//! values.
+//! The plan of a creation or an update: its steps, consent, problems and unknown values.
+//!
+//! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::course`]
+//! returns what to observe, the provider adds its observations to the view in it, and
+//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`Course::InPlace`], the
+//! provider probes that host, and the assessment announces the steps that join it.
 
-use model::{Path, Problems};
+use model::{Attr, AttributeName, Path, Problem, Problems};
 use planning::text::sentence;
 
 use crate::{
+    config::{common::Common, reports::Reports},
     consent::Consent,
     lifecycle::{
         check::Stage,
-        identity::consent_if_rebuilt,
-        on_hosts::{OnHosts, View, check_departures, departures, titled},
+        identity::{consent_if_rebuilt, name_unknown},
+        machines::Machines,
+        on_hosts::{OnHosts, View, check_departures, departures, leave_command, titled},
         timer_helper,
     },
-    name::NodeKey,
+    observation::observed::Observed,
 };
 
-/// What the plan of an update depends on.
+/// What the plan of an update starts from.
 #[derive(Clone, Debug)]
 pub struct Update<D: OnHosts> {
-    /// The configurations and the observations.
-    pub view: View<D>,
-    /// The nodes whose new `machine` is not there yet, so that the steps can change until the
-    /// apply.
-    pub pending: Vec<NodeKey>,
-    /// Whether the refresh has reported drift.
-    pub has_drift: bool,
-    /// Whether any argument differs from the state, even one that affects no host.
-    pub changes_state: bool,
-    /// `forget_unreachable`.
-    pub forgets_unreachable: bool,
-    /// What the validation and the observations have reported.
-    pub problems: Problems,
+    /// The shared attributes in the state.
+    pub prior: Common,
+    /// The same in the configuration.
+    pub configured: Common,
+    /// The configuration of the last apply, corrected for `machines`.
+    pub before: Option<D>,
+    /// The new configuration, or its attributes that are known only after apply.
+    pub desired: Result<D, Vec<AttributeName>>,
+    /// The facts of the refresh.
+    pub refreshed: Observed,
+    /// What the nodes' new settings lead to.
+    pub machines: Machines,
+    /// Whether a setting changes that affects no host, such as `deletion_protection`.
+    pub stores_settings: bool,
 }
 
-/// The plan of an update.
+/// How an update proceeds, which determines what its plan observes.
+#[derive(Clone, Debug)]
+pub enum Course<D: OnHosts> {
+    /// Its steps depend on these unknown attributes, so nothing is observed.
+    Unknown(Vec<AttributeName>),
+    /// All machines are lost, and the resource is created again under its ID.
+    Recreation(Box<Creation<D>>),
+    /// The existing resource is changed.
+    InPlace(Box<View<D>>),
+}
+
+/// What the plan of a creation depends on.
+#[derive(Clone, Debug)]
+pub struct Creation<D: OnHosts> {
+    /// The steps are announced as configured, whichever backup the observations select.
+    configured: D,
+    /// The observations.
+    pub view: View<D>,
+}
+
+/// A plan.
 #[derive(Clone, Debug, Default)]
 pub struct Assessment {
     /// The new `change_plan`; `None` if there is nothing to do.
     pub steps: Option<Vec<String>>,
+    /// The reports of the change that these steps follow. A creation follows none.
+    follows: Reports,
     /// The disruptions that the apply may cause.
     pub consent: Consent,
     /// The errors and warnings.
@@ -48,29 +77,109 @@ pub struct Assessment {
     pub is_status_unknown: bool,
 }
 
+impl Assessment {
+    fn without_steps(problems: Problems) -> Self {
+        Self { problems, is_status_unknown: true, ..Self::default() }
+    }
+
+    /// Sets the planned `change_plan` and `status`.
+    pub fn report(&self, planned: &mut Reports) {
+        if self.are_steps_open {
+            planned.change_plan = Attr::unknown();
+        } else if let Some(steps) = &self.steps {
+            planned.announce(&self.follows, steps.clone());
+        }
+        if self.is_status_unknown {
+            planned.status = Attr::unknown();
+        }
+    }
+}
+
+impl<D: OnHosts> Creation<D> {
+    /// A creation of which nothing has been observed yet.
+    pub fn of(desired: D) -> Self {
+        Self { configured: desired.clone(), view: View::of(desired, Observed::default()) }
+    }
+
+    /// `problems` are those of the validation and the observations.
+    pub fn assess(&self, mut problems: Problems) -> Assessment {
+        problems.extend(D::check(Stage::PlanCreation, &self.view));
+        let steps = Some(self.configured.announce_creation(&self.view.answers));
+        Assessment { steps, ..Assessment::without_steps(problems) }
+    }
+}
+
 impl<D: OnHosts> Update<D> {
-    /// Checks the update. Its steps, their checks and the consent come from one forecast.
-    pub fn assess(self) -> Assessment {
-        let (view, mut problems) = (&self.view, self.problems);
+    /// What to observe.
+    pub fn course(&self) -> Course<D> {
+        let (desired, known) = match &self.desired {
+            Ok(desired) => (desired, &self.machines.known),
+            Err(unknown) => return Course::Unknown(unknown.clone()),
+        };
+        let recreated = |before: &D| before.recreated(desired, known, Stage::PlanChange);
+        if let Some(desired) = self.before.as_ref().and_then(recreated) {
+            return Course::Recreation(Box::new(Creation::of(desired)));
+        }
+        let mut observed = self.refreshed.clone();
+        observed.hosts.extend(self.machines.probed.hosts.clone());
+        let forgets_unreachable = self.configured.forget_unreachable.is_true();
+        Course::InPlace(Box::new(View {
+            before: self.before.clone(),
+            known: known.clone(),
+            connection_changed: !self.machines.probed.hosts.is_empty(),
+            // Core also plans an update before a destroy, which can succeed only with this setting.
+            stores_settings_only: self.stores_settings || forgets_unreachable,
+            ..View::of(self.before.iter().fold(desired.clone(), D::succeeding), observed)
+        }))
+    }
+
+    /// `differs` is whether any attribute differs from the state, even one that affects no host.
+    /// `problems` are those of the validation and the observations.
+    pub fn assess(&self, course: &Course<D>, differs: bool, mut problems: Problems) -> Assessment {
+        if let Some(before) = &self.before {
+            let (nodes, prior) = (&self.configured.nodes, &self.prior.nodes);
+            let mut uncertain = nodes.uncertain(prior);
+            uncertain.extend(self.machines.to_be_replaced());
+            let refusal = before.check_machine_loss(&uncertain, &self.refreshed);
+            problems.extend(name_unknown(refusal, &nodes.unknown_identities(prior)));
+        }
+        match course {
+            Course::Unknown(unknown) => {
+                if !problems.has_errors() && !unknown.is_empty() {
+                    problems.push(unannounced::<D>(&self.prior.name.or_default(), unknown));
+                }
+                Assessment { are_steps_open: true, ..Assessment::without_steps(problems) }
+            }
+            Course::Recreation(creation) => {
+                problems.push(previous_hosts(&creation.configured));
+                creation.assess(problems)
+            }
+            Course::InPlace(view) => self.assess_in_place(view, differs, problems),
+        }
+    }
+
+    /// The steps, their checks and the consent come from one forecast.
+    fn assess_in_place(&self, view: &View<D>, differs: bool, mut problems: Problems) -> Assessment {
         problems.extend(D::check(Stage::PlanChange, view));
-        let mut forecast = D::forecast(view);
+        let forecast = D::forecast(view);
         problems.extend(forecast.problems);
-        if !self.forgets_unreachable {
+        if !self.configured.forget_unreachable.is_true() {
             problems.extend(check_departures(view));
         }
         if let Some(warning) = forecast.refusal {
             problems.push(warning);
-            return Assessment { problems, is_status_unknown: true, ..Assessment::default() };
+            return Assessment::without_steps(problems);
         }
-        let place = if view.leaves_first() { 0 } else { forecast.steps.len() };
-        forecast.steps.splice(place..place, departures(view));
-        forecast.steps.splice(0..0, timer_helper::step(&view.observed));
+        let (mut steps, mut consent) = (forecast.steps, forecast.consent);
+        let place = if view.leaves_first() { 0 } else { steps.len() };
+        steps.splice(place..place, departures(view));
+        steps.splice(0..0, timer_helper::step(&view.observed));
 
         let what = titled::<D>(view.desired.name().as_str());
-        let are_steps_open = !self.pending.is_empty();
+        let are_steps_open = !self.machines.pending.is_empty();
         if are_steps_open {
-            forecast.consent.extend(consent_if_rebuilt(view, &self.pending));
-            list_steps(&what, &forecast.steps, &mut problems);
+            consent.extend(consent_if_rebuilt(view, &self.machines.pending));
+            list_steps(&what, &steps, &mut problems);
             problems.warning(
                 Path::NONE,
                 format!("{what}: a machine may be replaced"),
@@ -79,22 +188,50 @@ impl<D: OnHosts> Update<D> {
                  steps.",
             );
         }
-        let has_steps = !forecast.steps.is_empty() || self.has_drift;
+        let follows = self.prior.reports.clone();
+        let steps = Some(steps).filter(|steps| !steps.is_empty() || follows.has_drift());
         // The refreshed status describes the prior configuration, even if an interrupted apply
         // left no steps. An apply that reaches a host by a new route reports what it finds there.
-        let is_status_unknown = has_steps
+        // A failing postcondition must wait until new settings have been stored.
+        let is_status_unknown = steps.is_some()
             || view.connection_changed
             || view.has_new_machine()
-            || view.before.as_ref().is_some_and(|before| before.is_other(&view.desired));
-        if is_status_unknown || are_steps_open || self.changes_state {
+            || view.before.as_ref().is_some_and(|before| before.is_other(&view.desired))
+            || (self.stores_settings && follows.status.as_deref() != Some("ready"));
+        if is_status_unknown || are_steps_open || differs {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
                 problems.warning(Path::NONE, summary, sentence(&reason));
             }
         }
-        let steps = has_steps.then_some(forecast.steps);
-        Assessment { steps, consent: forecast.consent, problems, are_steps_open, is_status_unknown }
+        Assessment { steps, follows, consent, problems, are_steps_open, is_status_unknown }
     }
+}
+
+/// Unknown values keep the plan from listing its steps, so disruptive steps may run unannounced.
+fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Problem {
+    let names = unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let (verb, effect) = (if unknown.len() == 1 { "is" } else { "are" }, D::POSSIBLE_EFFECT);
+    let summary = format!("{}: the steps of this change are not known yet", titled::<D>(name));
+    let detail = format!(
+        "{names} {verb} known only after apply. The provider will plan the steps during the apply \
+         and run them immediately. They may {effect}."
+    );
+    Problem::warning(summary, detail).with_hint(
+        "To review the steps first, apply the dependencies with -target, and then plan again.",
+    )
+}
+
+fn previous_hosts<D: OnHosts>(desired: &D) -> Problem {
+    Problem::warning(
+        format!("{}: the previous hosts must stay off", titled::<D>(desired.name().as_str())),
+        "One that returns would serve its old data to clients. Its later backups do not count, and \
+         it stops uploading them if its helper is from 0.5.0 or later.",
+    )
+    .with_hint(format!(
+        "Erase their disks, or run this on each before it reaches the network:\n  {}",
+        leave_command(&desired.owner(), desired.id())
+    ))
 }
 
 /// Lists the steps that are already known while `change_plan` is not, unless there are none or the
@@ -116,41 +253,85 @@ pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::{
-        Desired,
-        fixture::{desired, key, observed},
+    use crate::{
+        etcd_cluster::{
+            Config, Desired, Restore,
+            fixture::{desired, key, observed},
+        },
+        observation::facts::{Fact, HostFacts},
     };
 
-    fn unchanged() -> Update<Desired> {
-        let (before, facts) = (desired(3), observed(&desired(3)));
-        let view = View::of(before.clone().succeeding(&before), facts.clone());
-        Update::of(View { before: Some(before), known: facts, ..view })
+    fn assessed(edit: impl FnOnce(&mut Update<Desired>)) -> Assessment {
+        let mut update = Update::unchanged(desired(3), observed(&desired(3)));
+        edit(&mut update);
+        update.assess(&update.course(), true, Problems::new())
+    }
+
+    fn summaries(found: &Assessment) -> Vec<&str> {
+        found.problems.iter().map(|problem| problem.summary.as_str()).collect()
     }
 
     #[test]
     fn an_unchanged_resource_has_no_unknown_value() {
-        let found = Update { changes_state: true, ..unchanged() }.assess();
+        let found = assessed(|_| {});
         assert_eq!((found.steps, found.problems), (None, Problems::new()));
         assert!(!found.is_status_unknown && !found.are_steps_open);
     }
 
     #[test]
     fn drift_and_a_new_route_make_the_status_unknown() {
-        let drifted = Update { has_drift: true, ..unchanged() }.assess();
+        let drifted = assessed(|update| update.prior.reports.drift = ["a"].into_iter().collect());
         assert_eq!((drifted.steps, drifted.is_status_unknown), (Some(Vec::new()), true));
-        let mut rerouted = unchanged();
-        rerouted.view.connection_changed = true;
-        let rerouted = rerouted.assess();
+        let rerouted = assessed(|update| update.machines.probed = update.refreshed.clone());
         assert_eq!((rerouted.steps, rerouted.is_status_unknown), (None, true));
     }
 
     #[test]
+    fn new_settings_defer_only_a_status_that_would_fail_a_postcondition() {
+        let cases = [(true, "ready", false), (true, "sick", true), (false, "sick", false)];
+        for (changes, status, is_deferred) in cases {
+            let found = assessed(|update| {
+                (update.stores_settings, update.prior.reports.status) = (changes, status.into());
+            });
+            assert_eq!(found.is_status_unknown, is_deferred);
+        }
+    }
+
+    #[test]
+    fn an_unknown_value_leaves_the_steps_open_without_consent() {
+        let found = assessed(|update| {
+            (update.prior.name, update.desired) = ("k8s".into(), Err(vec![Config::VERSION]));
+        });
+        assert!(found.are_steps_open && found.is_status_unknown && found.consent.is_empty());
+        assert_eq!(summaries(&found), ["Cluster k8s: the steps of this change are not known yet"]);
+    }
+
+    #[test]
+    fn wiped_hosts_are_restored_from_the_configured_backup_and_not_the_last_restored_one() {
+        let plan = |from: &str| {
+            let selection = vec![from.to_owned()];
+            let restore = Restore { from: "old.db".to_owned(), selection, ..Restore::default() };
+            assessed(|update| {
+                update.desired = Ok(desired(3).with(|next| next.restore = Some(restore)));
+                for host in update.machines.known.hosts.values_mut() {
+                    *host = Fact::Known(HostFacts::default());
+                }
+            })
+        };
+        let found = plan("new.db");
+        assert!(summaries(&found).contains(&"Cluster k8s: the previous hosts must stay off"));
+        let steps = found.steps.expect("the steps of a creation").join("\n");
+        assert!(steps.contains("new.db") && !steps.contains("old.db"), "{steps}");
+        let refusal = "Cluster k8s is no longer on any of its hosts";
+        assert!(summaries(&plan("member:1")).contains(&refusal));
+    }
+
+    #[test]
     fn a_machine_that_is_not_there_yet_leaves_the_steps_open_and_gets_consent() {
-        let found = Update { pending: vec![key("2")], ..unchanged() }.assess();
+        let found = assessed(|update| update.machines.pending = vec![key("2")]);
         assert!(found.are_steps_open);
-        assert_ne!(found.consent, unchanged().assess().consent);
-        let summaries: Vec<_> = found.problems.iter().map(|problem| &problem.summary).collect();
-        assert_eq!(summaries, ["Cluster k8s: a machine may be replaced"]);
+        assert_ne!(found.consent, assessed(|_| {}).consent);
+        assert_eq!(summaries(&found), ["Cluster k8s: a machine may be replaced"]);
     }
 
     fn steps(steps: &[&str]) -> Vec<String> {

@@ -7,6 +7,7 @@ pub mod clock;
 pub mod creation;
 pub(crate) mod finding;
 pub mod identity;
+pub mod machines;
 pub mod meaning;
 pub mod on_hosts;
 pub mod state_age;

@@ -30,6 +30,10 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const KIND: &'static str;
     /// Its name in messages.
     const WHAT: &'static str;
+    /// What an apply may do when the plan could not list its steps.
+    const POSSIBLE_EFFECT: &'static str;
+    /// Whether a change may be a failover from any node, so that it skips a slow host.
+    const FAILS_OVER: bool = false;
     /// Whether removing or moving a node uninstalls the resource from the node's previous host.
     const MAY_LEAVE: bool = false;
     /// Whether that always happens last, because the other nodes need the previous host until then.
@@ -78,7 +82,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// What is created again under its ID, if the change to `desired` declares every machine lost
     /// and `known` does not contradict that.
-    fn recreated(&self, _desired: &Self, _known: &Observed) -> Option<Self> {
+    fn recreated(&self, _desired: &Self, _known: &Observed, _stage: Stage) -> Option<Self> {
         None
     }
 
@@ -87,13 +91,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         host.owner.is_some()
     }
 
-    /// Whether the change to `desired` takes several updates, whose order depends on what the hosts
-    /// report.
-    fn is_split(&self, _desired: &Self) -> bool {
-        false
-    }
-
-    /// The updates that come before the one to `desired`, in order.
+    /// The updates that come before the one to `desired`, in order. Facts can only reorder and
+    /// shorten the list.
     fn partial_updates(
         &self,
         _desired: &Self,
@@ -101,12 +100,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         _known: &Observed,
     ) -> Vec<PartialUpdate<Self>> {
         Vec::new()
-    }
-
-    /// Whether it works without this node, so that a host that does not respond quickly can be
-    /// skipped.
-    fn can_spare(&self, _key: &NodeKey) -> bool {
-        false
     }
 
     /// SHA-256 of the settings that identify a creation.
@@ -126,8 +119,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self.settings() != desired.settings()
     }
 
-    /// The announced steps of a creation, before any host has been observed.
-    fn announce_creation(&self) -> Vec<String>;
+    /// The announced steps of a creation, which depend on no host.
+    fn announce_creation(&self, answers: &Self::Answers) -> Vec<String>;
 
     /// The errors and warnings at this stage.
     fn check(stage: Stage, view: &View<Self>) -> Problems;
@@ -145,11 +138,6 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// `ready`, or what is wrong.
     fn status(&self, observed: &Observed) -> String;
-
-    /// Whether the resource needs a quorum, and was observed without one.
-    fn has_lost_quorum(&self, _observed: &Observed) -> bool {
-        false
-    }
 
     /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
@@ -250,6 +238,14 @@ impl<D: OnHosts> View<D> {
             let node = self.desired.nodes().get(key);
             node.is_some_and(|new| Meaning::of_nodes(old, new).is_announced)
         })
+    }
+
+    /// The ports that the resource has not used before, each with its attribute.
+    pub fn new_ports(&self) -> Vec<(AttributeName, u16)> {
+        let former = self.before.as_ref().map(D::claimed_ports).unwrap_or_default();
+        let mut ports = self.desired.claimed_ports();
+        ports.retain(|(_, port)| former.iter().all(|(_, former)| former != port));
+        ports
     }
 
     /// Sets `rejoins` from the facts of the joining hosts.

@@ -87,7 +87,7 @@ mod tests {
         let view = upgraded(|_| {});
         assert_eq!(all_drift(&view.desired, &view.observed).len(), 2);
         assert!(is_only_step(&view));
-        let plan = Update::of(view).assess();
+        let plan = Update::assess_view(view);
         let step = "update etcd-node for the timers on nodes 1, 3; nothing restarts";
         assert_eq!(plan.steps, Some(vec![step.to_owned()]));
         assert!(plan.consent.is_empty());

@@ -135,14 +135,9 @@ impl Observed {
         private_state::store(self)
     }
 
-    /// The planned private state: `private`, which holds these facts, with what this plan passes on
-    /// and nothing of an earlier one.
-    pub fn store_planned(&self, private: &[u8], planned: &Planned) -> Vec<u8> {
-        if Planned::load(private) == *planned {
-            private.to_vec()
-        } else {
-            private_state::store_with(self, Some(planned))
-        }
+    /// The planned private state: these facts, and what the plan passes on.
+    pub fn store_planned(&self, planned: &Planned) -> Vec<u8> {
+        private_state::store_with(self, Some(planned))
     }
 
     /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a

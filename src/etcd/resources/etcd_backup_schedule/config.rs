@@ -228,7 +228,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             .filter(|_| !is_invalid)
             .map(|desired| Desired { record: record_of(config), ..desired })
     });
-    Read { nodes: nodes.clone(), issuer: None, desired }
+    Read { unknown: config.unknown_inputs(), nodes: nodes.clone(), issuer: None, desired }
 }
 
 /// The record for an import: the arguments and blocks. It contains no secrets, because no state

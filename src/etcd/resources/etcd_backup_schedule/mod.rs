@@ -5,7 +5,7 @@ mod work;
 
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
-use model::{Attr, Path, Problems};
+use model::{Attr, Problem, Problems};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
@@ -26,9 +26,9 @@ use tf_plugin::provider::Change;
 use crate::{
     backup::access,
     on_hosts::{
-        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
+        Event, Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe,
+        run_steps,
     },
-    remote::hosts::Hosts,
 };
 
 pub(crate) struct EtcdBackupSchedule;
@@ -39,8 +39,6 @@ impl Hosted for Config {}
 impl Kind for EtcdBackupSchedule {
     type Config = Config;
     type Desired = Desired;
-
-    const POSSIBLE_EFFECT: &'static str = "take a backup";
 
     // Otherwise its timer and credentials would stay on hosts, in no state.
     const ROLLS_BACK_CREATION: bool = true;
@@ -123,23 +121,23 @@ impl Kind for EtcdBackupSchedule {
         target.hosts.context().in_state.has_moved(&target.desired.cluster.id, &hosts)
     }
 
-    /// Writes the marker that stops a CA's former hosts. After a failure, the next timer does.
-    async fn after_generation(hosts: &Hosts, desired: &Desired) {
-        let subject = &desired.cluster;
-        if subject.ca_directory.is_some() && desired.s3.is_some() {
-            access::save(hosts, hosts.keys().collect(), &subject.name, &subject.id).await;
+    async fn notify(target: &Target<Desired>, event: Event<'_, Self>) -> Problems {
+        let Target { hosts, desired, .. } = target;
+        let (subject, location) = (&desired.cluster, desired.location());
+        match event {
+            // Writes the marker that stops a CA's former hosts. After a failure, a timer does.
+            Event::GenerationRecorded if subject.ca_directory.is_some() && desired.s3.is_some() => {
+                access::save(hosts, hosts.keys().collect(), &subject.name, &subject.id).await;
+                Problems::new()
+            }
+            Event::Removed => {
+                let detail = format!(
+                    "They remain in {location}. The timers that took and expired them are gone."
+                );
+                Problem::warning(format!("Backups of {} are kept", subject.label()), detail).into()
+            }
+            _ => Problems::new(),
         }
-    }
-
-    async fn after_removal(target: &Target<Desired>) -> Problems {
-        let (cluster, location) = (target.desired.cluster.label(), target.desired.location());
-        let mut diagnostics = Problems::new();
-        diagnostics.warning(
-            Path::NONE,
-            format!("Backups of {cluster} are kept"),
-            format!("They remain in {location}. The timers that took and expired them are gone."),
-        );
-        diagnostics
     }
 }
 

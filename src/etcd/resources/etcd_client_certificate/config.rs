@@ -78,7 +78,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             ..desired
         })
     });
-    Read { nodes, issuer, desired }
+    Read { unknown: config.unknown_inputs(), nodes, issuer, desired }
 }
 
 /// Checks that a creation has the password that an external CA needs.

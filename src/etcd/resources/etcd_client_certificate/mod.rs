@@ -4,8 +4,6 @@ mod config;
 mod ephemeral;
 mod work;
 
-use std::sync::Arc;
-
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use model::{Attr, Model as _, Problems};
@@ -28,7 +26,8 @@ use tf_plugin::provider::Change;
 use crate::{
     context::Context,
     on_hosts::{
-        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, import, run_steps,
+        Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, import,
+        remove_from_hosts, run_steps,
     },
     pki::revocation,
 };
@@ -43,8 +42,6 @@ impl Hosted for Config {}
 impl Kind for EtcdClientCertificate {
     type Config = Config;
     type Desired = Desired;
-
-    const POSSIBLE_EFFECT: &'static str = "reissue certificates";
 
     fn read(values: &Config, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, diagnostics)
@@ -139,17 +136,14 @@ impl Kind for EtcdClientCertificate {
     }
 
     /// Revokes first, because a compromised host may no longer be reachable.
-    async fn before_removal(
-        context: &Arc<Context>,
-        _target: &Target<Desired>,
-        state: &Config,
-    ) -> Result<Problems, Problems> {
-        revocation::revoke(context, &state.revoke_on_destroy, &state.cluster, &state.common.id)
-            .await
-    }
-
-    fn after_failed_removal(state: &Config) -> Problems {
-        revocation::warn_already_revoked(&state.revoke_on_destroy)
+    async fn remove(target: &Target<Desired>, state: &Config) -> Result<Problems, Problems> {
+        let (context, on_destroy) = (target.hosts.context(), &state.revoke_on_destroy);
+        let revoked =
+            revocation::revoke(context, on_destroy, &state.cluster, &state.common.id).await?;
+        remove_from_hosts::<Self>(target, state, revoked).await.map_err(|mut failure| {
+            failure.extend(revocation::warn_already_revoked(on_destroy));
+            failure
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use host::proto::{Consumer, ObserveRequest};
+use host::proto::Consumer;
 use model::{Model as _, Path, Problems, json};
 use planner::{
     config::timeouts::Operation,
@@ -18,7 +18,7 @@ use crate::{
     on_hosts::{Target, deletion, import, observe::PROBE_TIMEOUT},
     remote::{
         facts::Facts,
-        hosts::{Hosts, observe_hosts},
+        hosts::{Hosts, observe_records},
         session,
     },
 };
@@ -63,12 +63,8 @@ pub(crate) async fn is_being_created(ca: &Hosts, consumer: &Consumer) -> bool {
     !is_unreachable && !facts.is_empty() && is_in_progress(&facts, &consumer.id)
 }
 
-/// Reads only the ledgers and the journals.
 async fn records(hosts: &Hosts, desired: &Desired) -> (Facts, Vec<HostError>) {
-    let owner = names::owner(&desired.name);
-    let request =
-        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
-    observe_hosts(hosts, &owner, PROBE_TIMEOUT, request).await
+    observe_records(hosts, &names::owner(&desired.name), PROBE_TIMEOUT).await
 }
 
 /// Returns the hosts of a registered cluster that still have it, or that answer and cannot be

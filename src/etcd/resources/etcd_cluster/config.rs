@@ -23,7 +23,7 @@ pub(super) fn read(
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
         || config.unknown_inputs().iter().any(|name| *name != Common::NODES);
     if is_unknown {
-        return Read { nodes, issuer, desired: None };
+        return Read { unknown: config.unknown(), nodes, issuer, desired: None };
     }
     let roots =
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
@@ -43,7 +43,7 @@ pub(super) fn read(
         problems.leave_out(&[Common::NODES]);
     }
     diagnostics.extend(problems);
-    Read { nodes, issuer, desired }
+    Read { unknown: config.unknown(), nodes, issuer, desired }
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ pub(crate) mod migration;
 mod observe;
 mod peer_probe;
 mod questions;
+mod registration;
 mod restore_plan;
 pub(crate) mod restored;
 mod state;
@@ -17,11 +18,11 @@ mod takeover;
 pub(crate) mod unused;
 mod work;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{Attr, AttributeName, Problems};
+use model::{Attr, Problems};
 use planner::{
     etcd_cluster::{
         Answers, Config, Desired, View, backup_to_restore, incarnation, names, unsaved_recovery,
@@ -37,10 +38,9 @@ use tf_plugin::provider::Change;
 pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
 
 use crate::{
-    config::issuer_handle,
     context::Context,
-    on_hosts::{Hosted, Job, Kind, Read, RunResult, Target},
-    remote::{facts::Facts, hosts::Hosts},
+    on_hosts::{Event, Hosted, Job, Kind, Observer, Read, RunResult, Target, remove_from_hosts},
+    remote::facts::Facts,
     restore,
 };
 
@@ -62,18 +62,12 @@ impl Kind for EtcdCluster {
     type Config = Config;
     type Desired = Desired;
 
-    const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
-
     fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, archives, diagnostics)
     }
 
     fn complete(change: &Change<Config>, planned: &mut Config, archives: &Archives) {
         planned.complete(&change.prior, &change.config, archives);
-    }
-
-    fn expect_recreation(planned: &mut Config) {
-        planned.expect_restore();
     }
 
     fn check(config: &Config, archives: &Archives) -> Problems {
@@ -104,29 +98,28 @@ impl Kind for EtcdCluster {
         problems
     }
 
-    fn unknown(values: &Config) -> Vec<AttributeName> {
-        values.unknown()
-    }
-
-    fn set_installed(state: &mut Config, archives: BTreeMap<String, String>) {
-        if state.release_sha256.is_unknown() {
-            state.release_sha256 = archives.into_iter().collect();
-        }
-    }
-
     fn set_derived(state: &mut Config, desired: &Desired) {
+        if desired.change.predecessor.is_some() {
+            state.expect_restore();
+        }
         state::set_derived(state, desired);
     }
 
-    fn drop_outdated(state: &mut Config) {
-        state.incarnation = Attr::unknown();
-        if state::is_outdated(state) {
-            state.cluster = Attr::Null;
-        }
-    }
-
     /// Also sets the derived attributes, which are missing after an import.
-    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
+    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed, by: Observer) {
+        match by {
+            Observer::Apply { archives } if state.release_sha256.is_unknown() => {
+                state.release_sha256 = archives.into_iter().collect();
+            }
+            Observer::Apply { .. } => {}
+            // A refresh rewrites these values, and a plan does not.
+            Observer::Refresh => {
+                state.incarnation = Attr::unknown();
+                if state::is_outdated(state) {
+                    state.cluster = Attr::Null;
+                }
+            }
+        }
         state::set_derived(state, desired);
         state.certificate_scope = desired.certificate_scope.clone().into();
         if state.incarnation.is_unknown() {
@@ -206,7 +199,7 @@ impl Kind for EtcdCluster {
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);
-        restore_plan::query(&target.hosts, stage, view, config, planned, diagnostics).await;
+        restore_plan::query(&target.hosts, stage, view, config, diagnostics).await;
         let is_forced =
             view.desired.restore.as_ref().is_some_and(|restore| restore.source_member().is_some());
         if view.answers.backup.is_some() && !is_forced {
@@ -242,22 +235,6 @@ impl Kind for EtcdCluster {
         )
     }
 
-    /// The name may still be registered to a creation that was just removed, and the CA would then
-    /// refuse to sign.
-    async fn release_registration(target: &Target<Desired>, view: &View, id: &str) {
-        let registered = view.answers.registered.as_ref();
-        let Some(former) = registered.filter(|known| known.id != id) else {
-            return;
-        };
-        let former = target.desired.with(|next| next.id.clone_from(&former.id));
-        for kept in certify::forget(&target.ca, &former).await.iter() {
-            tracing::warn!(
-                error = kept.detail(),
-                "the CA still lists an earlier cluster with this name"
-            );
-        }
-    }
-
     fn check_removal(state: &Config) -> Problems {
         final_snapshot::check_removal(&state.final_snapshot)
     }
@@ -269,51 +246,17 @@ impl Kind for EtcdCluster {
         migration::plan_withdrawal(target).await
     }
 
-    async fn before_removal(
-        context: &Arc<Context>,
-        target: &Target<Desired>,
-        state: &Config,
-    ) -> Result<Problems, Problems> {
-        if target.desired.is_migrating() {
+    async fn remove(target: &Target<Desired>, state: &Config) -> Result<Problems, Problems> {
+        let warnings = if target.desired.is_migrating() {
             // The old members keep the data, so no final snapshot is needed.
-            return migration::withdraw(context, target, state).await;
-        }
-        final_snapshot::take(target, state).await
-    }
-
-    /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from
-    /// a backup that lacks it. A recovery without the state probes the nodes that the CA has
-    /// recorded.
-    async fn after_change(
-        context: &Arc<Context>,
-        target: &Target<Desired>,
-        prior: &Config,
-    ) -> Problems {
-        let Some(handle) = issuer_handle::read(&prior.issuer, &mut Problems::new()) else {
-            return Problems::new();
+            migration::withdraw(target.hosts.context(), target, state).await?
+        } else {
+            final_snapshot::take(target, state).await?
         };
-        let desired = &target.desired;
-        let before = Self::read(prior, &context.archives, &mut Problems::new()).desired;
-        let is_entry_current = handle.issuer == desired.issuer
-            && before.is_some_and(|before| {
-                before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
-            });
-        if is_entry_current {
-            return Problems::new();
-        }
-        if handle.issuer == desired.issuer || desired.change.former_issuer.is_none() {
-            return certify::enter(&target.ca, desired).await;
-        }
-        match Hosts::known(context, &handle.nodes) {
-            Ok(ca) => {
-                let desired = desired.with(|next| next.issuer = handle.issuer);
-                certify::forget(&ca, &desired).await
-            }
-            Err(diagnostics) => diagnostics,
-        }
+        remove_from_hosts::<Self>(target, state, warnings).await
     }
 
-    async fn after_removal(target: &Target<Desired>) -> Problems {
-        certify::forget(&target.ca, &target.desired).await
+    async fn notify(target: &Target<Desired>, event: Event<'_, Self>) -> Problems {
+        registration::follow(target, event).await
     }
 }

@@ -4,13 +4,12 @@ use host::proto::ReadRulesRequest;
 use model::{Problem, Problems};
 use planner::{
     backup::{RestoreConfig, access::Rules},
-    config::reports::Reports,
     etcd_cluster::{
         ClusterState, Config, RestoredAccess, View, backup_in_progress, is_restore_pending,
         lineage, names, next_incarnation, scope_of,
     },
     etcd_status::units::size,
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    lifecycle::check::Stage,
     observation::facts::Authentication,
     timestamp::rfc3339,
 };
@@ -32,7 +31,6 @@ pub(super) async fn query(
     stage: Stage,
     view: &mut View,
     config: &Config,
-    planned: &mut Config,
     diagnostics: &mut Problems,
 ) {
     let Some(restore) = &view.desired.restore else {
@@ -125,14 +123,7 @@ pub(super) async fn query(
     if stage != Stage::Creation && found.saved.lacks_rules() && view.desired.keeps_rules() {
         restored::note_lost_rules(hosts.context(), name);
         // Core plans again before the apply, and compares only attributes.
-        if is_new {
-            let mut steps = view.desired.announce_creation();
-            steps.push(
-                "keep the users and roles of the snapshot, because the saved ones are unusable"
-                    .to_owned(),
-            );
-            planned.common.reports.announce(&Reports::default(), steps);
-        }
+        view.answers.lacks_saved_rules = true;
     }
     if is_new && !view.desired.id.is_empty() {
         view.desired.incarnation =

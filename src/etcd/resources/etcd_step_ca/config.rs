@@ -33,6 +33,7 @@ pub(super) fn read(
     diagnostics.extend(problems);
     let root = ca_certificate::parse(&config.root_certificate.or_default(), "");
     Read {
+        unknown: config.unknown_inputs(),
         nodes: nodes.clone(),
         issuer: None,
         desired: desired.filter(|_| !diagnostics.has_errors()).map(|desired| Desired {

@@ -27,7 +27,10 @@ use crate::{
     clock,
     config::issuer_handle,
     context::Context,
-    on_hosts::{Hosted, Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
+    on_hosts::{
+        Hosted, Job, Kind, Observer, Read, RunResult, Target, check_joining, remove_from_hosts,
+        resume_or_abandon,
+    },
     pki::authorities,
 };
 
@@ -39,8 +42,6 @@ impl Hosted for Config {}
 impl Kind for EtcdStepCa {
     type Config = Config;
     type Desired = Desired;
-
-    const POSSIBLE_EFFECT: &'static str = "restart step-ca";
 
     const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access \
                                           to everything that still trusts this CA.";
@@ -76,7 +77,7 @@ impl Kind for EtcdStepCa {
     }
 
     /// A different root is never adopted.
-    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
+    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed, _: Observer) {
         // The active node may not have received the keys from another node yet.
         let keys = std::iter::once(&desired.active).chain(desired.nodes.keys());
         let hosts = keys.filter_map(|key| observed.host(key)?.ca.as_ref());
@@ -176,11 +177,8 @@ impl Kind for EtcdStepCa {
         consumers::check(context, target).await
     }
 
-    async fn before_removal(
-        context: &Arc<Context>,
-        target: &Target<Desired>,
-        _state: &Config,
-    ) -> Result<Problems, Problems> {
-        consumers::release(context, target).await
+    async fn remove(target: &Target<Desired>, state: &Config) -> Result<Problems, Problems> {
+        let warnings = consumers::release(target.hosts.context(), target).await?;
+        remove_from_hosts::<Self>(target, state, warnings).await
     }
 }

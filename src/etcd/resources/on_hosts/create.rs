@@ -14,7 +14,7 @@ use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Job, Kind, Target, deletion, generation,
+    Event, Job, Kind, RunResult, Target, deletion, generation,
     observe::{PROBE_TIMEOUT, observe},
     reservation, resume,
     settings::Hosted as _,
@@ -46,7 +46,8 @@ pub(super) async fn recreate<K: Kind>(
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
-    let desired = before.recreated(&desired, &Observed::load(&change.private).ok()??)?;
+    let desired =
+        before.recreated(&desired, &Observed::load(&change.private).ok()??, Stage::Change)?;
     // A host may have returned since the plan.
     let leaving = before.leaving(&desired);
     stored.nodes.entries.retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
@@ -143,7 +144,9 @@ async fn create_locked<K: Kind>(
     } else {
         view.desired.clone()
     };
-    K::release_registration(target, &view, desired.id()).await;
+    for kept in K::notify(target, Event::Creating { view: &view, id: desired.id() }).await.iter() {
+        tracing::warn!(error = kept.detail(), "an earlier creation is still registered");
+    }
     session::begin(hosts, &owner, desired.id(), &fingerprint).await.map_err(start_failed)?;
     // A resumed creation may be a working resource whose state was never written.
     let mut observed = view.observed.hosts.values().filter_map(Fact::known);
@@ -162,13 +165,15 @@ async fn create_locked<K: Kind>(
             .await;
     let mut warnings = Problems::new();
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
-        warnings = K::after_change(hosts.context(), target, &change.prior).await;
+        let prior = &K::read(&change.prior, &context.archives, &mut Problems::new());
+        warnings = K::notify(target, Event::Changed { prior }).await;
         let number = generation::age(change.prior.common(), &ran.observed).next();
-        generation::record::<K>(hosts, &desired, change, &ran.observed, number).await;
+        generation::record::<K>(target, desired.id(), change, &ran.observed, number).await;
         ran.generation = Some(number);
     } else if is_adopted && ran.result.is_ok() {
         // The hosts have counted the updates of the lost state.
-        generation::record::<K>(hosts, &desired, change, &ran.observed, Generation::FIRST).await;
+        generation::record::<K>(target, desired.id(), change, &ran.observed, Generation::FIRST)
+            .await;
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
@@ -176,7 +181,7 @@ async fn create_locked<K: Kind>(
         // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if ran.exists => {
             let failure = diagnostics::run(&what, &error, "");
-            warnings.push(incomplete(&desired, &ran.observed, &failure));
+            warnings.push(incomplete(&desired, &ran, &failure));
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = stored::<K>(change, &desired, ran, warnings);
             if let Some(state) = &mut outcome.state {
@@ -207,8 +212,8 @@ async fn create_locked<K: Kind>(
 
 /// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows
 /// it before the others.
-fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -> Problem {
-    let (condition, next) = if desired.has_lost_quorum(observed) {
+fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Problem) -> Problem {
+    let (condition, next) = if ran.has_lost_quorum {
         (
             "is incomplete and has lost quorum",
             "It accepts no writes. Start the members that are down, and apply again",
@@ -221,7 +226,7 @@ fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -
         format!(
             "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe \
              {} is in the state. {next} to complete it in place.",
-            desired.status(observed),
+            desired.status(&ran.observed),
             failure.summary,
             failure.detail(),
             D::WHAT

@@ -12,7 +12,7 @@ use planner::{
 use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Kind, Target, deletion, generation, settings::Hosted as _};
+use super::{Event, Kind, Target, deletion, generation, settings::Hosted as _};
 use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
@@ -84,47 +84,41 @@ async fn try_delete<K: Kind>(
     if behind.has_errors() {
         return Err(behind);
     }
-    let mut diagnostics = K::before_removal(&context, &target, state).await?;
-    match remove_from_hosts::<K>(&target, state).await {
-        Ok(warnings) => diagnostics.extend(warnings),
-        Err(failure) => {
-            diagnostics.extend(K::after_failed_removal(state));
-            diagnostics.extend(failure);
-            return Err(diagnostics);
-        }
-    }
-    diagnostics.extend(K::after_removal(&target).await);
+    let mut diagnostics = K::remove(&target, state).await?;
+    diagnostics.extend(K::notify(&target, Event::Removed).await);
     Ok(diagnostics)
 }
 
-/// Removes the resource from the target's hosts, holding their locks.
+/// Removes the resource from the target's hosts, holding their locks. Either result starts with
+/// `diagnostics`, the warnings so far.
 ///
 /// # Errors
 /// The removal failed on a host.
-pub(super) async fn remove_from_hosts<K: Kind>(
+pub(crate) async fn remove_from_hosts<K: Kind>(
     target: &Target<K::Desired>,
     state: &K::Config,
+    mut diagnostics: Problems,
 ) -> Result<Problems, Problems> {
     let Target { hosts, desired, .. } = target;
     let limit = state.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
     // Without its ledger, a host would remove what other resources need and leave this one running.
     let view = View::of(desired.clone(), Observed::of(facts));
-    let mut diagnostics = K::Desired::check(Stage::Removal, &view);
+    diagnostics.extend(K::Desired::check(Stage::Removal, &view));
     if diagnostics.has_errors() {
         return Err(diagnostics);
     }
     let owner = desired.owner();
-    let (locked, _) =
-        session::lock_reached(hosts, &owner, &view.observed.hosts).await.map_err(|error| {
-            let what = K::Desired::WHAT;
-            error.problem(format!("Removal of {what} {} could not start", desired.name()))
-        })?;
-
-    diagnostics.extend(deletion::remove(hosts, state.common(), &owner, K::KEPT_DATA_NOTE).await);
-    locked.release().await;
-    if diagnostics.has_errors() {
-        return Err(diagnostics);
+    match session::lock_reached(hosts, &owner, &view.observed.hosts).await {
+        Ok((locked, _)) => {
+            let removal = deletion::remove(hosts, state.common(), &owner, K::KEPT_DATA_NOTE);
+            diagnostics.extend(removal.await);
+            locked.release().await;
+        }
+        Err(error) => {
+            let (what, name) = (K::Desired::WHAT, desired.name());
+            diagnostics.push(error.problem(format!("Removal of {what} {name} could not start")));
+        }
     }
-    Ok(diagnostics)
+    if diagnostics.has_errors() { Err(diagnostics) } else { Ok(diagnostics) }
 }

@@ -1,7 +1,7 @@
 //! The attribute `generation`, and its record on the hosts (ADR 33).
 
 use futures::future::join_all;
-use host::proto::{EnsureRequest, File, Item, ObserveRequest, TimerHelper, item};
+use host::proto::{EnsureRequest, File, Item, TimerHelper, item};
 use model::{Attr, Model as _, Problems, field::Field as _, json::to_json};
 use planner::{
     backup::{RESTORE, RestoreConfig},
@@ -17,14 +17,11 @@ use serde_json::Value as Json;
 use tf_plugin::provider::Change;
 
 use super::{
-    Kind, OBSERVE_TIMEOUT, Target, identity,
+    Event, Kind, OBSERVE_TIMEOUT, Target, identity,
     settings::{Hosted, with_settings, without_hosts},
     titled,
 };
-use crate::remote::{
-    hosts::{Hosts, observe_hosts},
-    requests::ensure,
-};
+use crate::remote::{hosts::observe_records, requests::ensure};
 
 pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
     let own = state.generation.cloned().and_then(|number| number.try_into().ok());
@@ -82,10 +79,7 @@ pub(super) async fn check_removal<K: Kind>(
     target: &Target<K::Desired>,
     state: &K::Config,
 ) -> Problems {
-    let owner = target.desired.owner();
-    let request =
-        |_: &_| ObserveRequest { owners: vec![owner.clone()], ..ObserveRequest::default() };
-    let (facts, _) = observe_hosts(&target.hosts, &owner, OBSERVE_TIMEOUT, request).await;
+    let (facts, _) = observe_records(&target.hosts, &target.desired.owner(), OBSERVE_TIMEOUT).await;
     check::<K>(state, None, &age(state.common(), &Observed::of(facts)))
 }
 
@@ -102,13 +96,13 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
 /// Records a completed update on the hosts that have the resource, and moves their timers to this
 /// helper. One host with the record is enough, so a failure is only logged.
 pub(super) async fn record<K: Kind>(
-    hosts: &Hosts,
-    desired: &K::Desired,
+    target: &Target<K::Desired>,
+    id: &str,
     change: &Change<K::Config>,
     observed: &Observed,
     number: u32,
 ) {
-    let (owner, id) = (desired.owner(), desired.id());
+    let (hosts, owner) = (&target.hosts, target.desired.owner());
     let generation = Generation {
         id: id.to_owned(),
         number,
@@ -138,5 +132,5 @@ pub(super) async fn record<K: Kind>(
             tracing::warn!(error = error.line(), "a host has not recorded generation {number}");
         }
     }
-    K::after_generation(hosts, desired).await;
+    K::notify(target, Event::GenerationRecorded).await;
 }

@@ -81,7 +81,7 @@ async fn try_leave<K: Kind>(
     if K::Desired::LEAVES_DEAD_HOSTS {
         state.common_mut().forget_unreachable = true.into();
     }
-    remove_from_hosts::<K>(&target, &state).await
+    remove_from_hosts::<K>(&target, &state, Problems::new()).await
 }
 
 /// The previous configuration on the hosts that leave, if there are any.

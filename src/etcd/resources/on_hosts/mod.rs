@@ -26,7 +26,7 @@ use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration}
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{AttributeName, Model, Problems, Schema};
+use model::{Model, Problems, Schema};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -46,6 +46,7 @@ use runtime::{
 };
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
+pub(crate) use delete::remove_from_hosts;
 pub(crate) use joining::check_joining;
 pub(crate) use settings::Hosted;
 pub(crate) use steps::{Steps, run_steps};
@@ -72,9 +73,6 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Its validated configuration.
     type Desired: OnHosts;
 
-    /// What an apply may do when the plan could not list its steps.
-    const POSSIBLE_EFFECT: &'static str;
-
     /// A note about the data that a deletion moves aside.
     const KEPT_DATA_NOTE: &'static str = "";
 
@@ -89,17 +87,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         diagnostics: &mut Problems,
     ) -> Read<Self::Desired>;
 
-    /// Attributes that determine the steps and are known only after apply.
-    fn unknown(values: &Self::Config) -> Vec<AttributeName> {
-        values.unknown_inputs()
-    }
-
     /// Plans the defaults of omitted attributes.
     fn complete(_change: &Change<Self::Config>, _planned: &mut Self::Config, _archives: &Archives) {
     }
-
-    /// Forgets what an earlier restore has set, because this update creates the resource again.
-    fn expect_recreation(_planned: &mut Self::Config) {}
 
     /// Validation beyond what [`Kind::read`] checks.
     fn check(_values: &Self::Config, _archives: &Archives) -> Problems {
@@ -130,15 +120,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Marks the same attributes as known only after apply.
     fn mark_derived_unknown(planned: &mut Self::Config);
 
-    /// Sets the attribute that lists the checksums of the installed archives, if it is unknown.
-    fn set_installed(_state: &mut Self::Config, _archives: BTreeMap<String, String>) {}
-
-    /// Clears the values that a refresh rewrites, and a plan does not.
-    fn drop_outdated(_state: &mut Self::Config) {}
-
     /// Sets the observed attributes other than `drift` and `status`. Those that could not be
     /// observed keep their values.
-    fn set_observed(state: &mut Self::Config, desired: &Self::Desired, _observed: &Observed) {
+    fn set_observed(state: &mut Self::Config, desired: &Self::Desired, _: &Observed, _: Observer) {
         Self::set_derived(state, desired);
     }
 
@@ -190,14 +174,6 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         false
     }
 
-    /// Releases what an earlier creation registered under the same name.
-    async fn release_registration(
-        _target: &Target<Self::Desired>,
-        _view: &View<Self::Desired>,
-        _id: &str,
-    ) {
-    }
-
     /// Problems with a removal that the state alone shows.
     fn check_removal(_state: &Self::Config) -> Problems {
         Problems::new()
@@ -208,30 +184,12 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
-    /// Prepares and checks the removal.
-    ///
-    /// # Errors
-    /// The resource must not be removed.
-    async fn before_removal(
-        _context: &Arc<Context>,
-        _target: &Target<Self::Desired>,
-        _state: &Self::Config,
+    /// Removes the resource, and returns the warnings.
+    async fn remove(
+        target: &Target<Self::Desired>,
+        state: &Self::Config,
     ) -> Result<Problems, Problems> {
-        Ok(Problems::new())
-    }
-
-    /// Reports what remains in effect from [`Self::before_removal`] when the removal then fails.
-    fn after_failed_removal(_state: &Self::Config) -> Problems {
-        Problems::new()
-    }
-
-    /// Notifies related resources after `prior` was changed.
-    async fn after_change(
-        _context: &Arc<Context>,
-        _target: &Target<Self::Desired>,
-        _prior: &Self::Config,
-    ) -> Problems {
-        Problems::new()
+        remove_from_hosts::<Self>(target, state, Problems::new()).await
     }
 
     /// Whether a resource that is on none of its hosts may run on others, as after a move whose
@@ -240,13 +198,32 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         false
     }
 
-    /// Publishes the generation that an update has just recorded on the hosts.
-    async fn after_generation(_hosts: &Hosts, _desired: &Self::Desired) {}
-
-    /// Notifies related resources after the removal.
-    async fn after_removal(_target: &Target<Self::Desired>) -> Problems {
+    /// Updates what is recorded about the resource outside of its hosts, as at a CA or in a bucket.
+    async fn notify(_target: &Target<Self::Desired>, _event: Event<'_, Self>) -> Problems {
         Problems::new()
     }
+}
+
+/// A point in the life of a resource.
+pub(crate) enum Event<'a, K: Kind> {
+    /// The creation has its ID, and has written nothing yet.
+    Creating {
+        view: &'a View<K::Desired>,
+        id: &'a str,
+    },
+    /// The steps of an update are complete.
+    Changed {
+        prior: &'a Read<K::Desired>,
+    },
+    GenerationRecorded,
+    /// It was destroyed, or a refresh has found it on none of its hosts.
+    Removed,
+}
+
+/// What has made the observation that a state stores.
+pub(crate) enum Observer {
+    Refresh,
+    Apply { archives: BTreeMap<String, String> },
 }
 
 /// The two ways out of a failed creation.
@@ -289,6 +266,7 @@ pub(crate) struct RunResult {
     pub(crate) observed: Observed,
     /// The resource may already hold data, so it must be stored in the state.
     pub(crate) exists: bool,
+    pub(crate) has_lost_quorum: bool,
     /// The checksums of the release archives, by architecture.
     pub(crate) archives: BTreeMap<String, String>,
     /// The generation that the hosts have recorded.
@@ -298,7 +276,8 @@ pub(crate) struct RunResult {
 impl RunResult {
     /// The result of a run that leaves no data if it fails, and records no archives.
     pub(crate) fn of(result: Result<(), RunError>, observed: Observed) -> Self {
-        Self { result, observed, exists: false, archives: BTreeMap::new(), generation: None }
+        let archives = BTreeMap::new();
+        Self { result, observed, exists: false, has_lost_quorum: false, archives, generation: None }
     }
 }
 
@@ -339,13 +318,10 @@ fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
 }
 
 /// Sets all attributes that follow from an observation.
-fn record_observation<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Observed) {
-    K::set_observed(state, desired, observed);
-    report(
-        &mut state.common_mut().reports,
-        &all_drift(desired, observed),
-        &desired.status(observed),
-    );
+fn record<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Observed, by: Observer) {
+    K::set_observed(state, desired, observed, by);
+    let (drift, status) = (all_drift(desired, observed), desired.status(observed));
+    report(&mut state.common_mut().reports, &drift, &status);
 }
 
 /// The state after a run.
@@ -367,8 +343,7 @@ fn stored<K: Kind>(
     if common.reports.change_plan.is_unknown() {
         common.reports.change_plan = change.prior.common().reports.change_plan.clone();
     }
-    K::set_installed(&mut values, ran.archives);
-    record_observation::<K>(&mut values, desired, &observed);
+    record::<K>(&mut values, desired, &observed, Observer::Apply { archives: ran.archives });
     values.common_mut().reports.clear_drift();
     identity::present(values, observed.store(), diagnostics)
 }

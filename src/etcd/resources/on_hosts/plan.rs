@@ -1,34 +1,31 @@
-//! Plans a creation or an update: its steps, warnings and errors.
+//! Plans a creation or an update: asks the planner what to observe, observes it, and copies the
+//! planner's assessment.
 
-use std::sync::atomic::Ordering;
+use std::{mem::take, sync::atomic::Ordering};
 
 use futures::future::join;
-use model::{Attr, Model as _, Path, Problems};
+use model::{Model as _, Path, Problems};
 use planner::{
-    config::reports::Reports,
     consent::Consent,
     lifecycle::{
-        assessment::Update,
+        assessment::{Assessment, Course, Creation, Update},
         check::Stage,
         clock,
-        identity::name_unknown,
-        on_hosts::{OnHosts, View, leave_command},
+        on_hosts::{OnHosts, View},
     },
     observation::{
         generation::Generation,
         observed::{Observed, Planned},
     },
 };
-use runtime::{computed, setup::ready};
+use runtime::setup::ready;
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    Kind, Read, Target, generation, identity,
-    machines::Machines,
+    Kind, Read, Target, generation, identity, machines,
     observe::{probe, refuse_wrong_keys},
     reservation, resume,
-    settings::{Hosted as _, stores_settings},
-    titled,
+    settings::{Hosted as _, with_settings},
 };
 use crate::{
     clock::now_ms,
@@ -37,259 +34,181 @@ use crate::{
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> Plan<K::Config> {
-    let mut diagnostics = Problems::new();
-    let mut planned = change.planned.clone();
-    let (stored, configured) = (change.prior.common(), change.config.common());
-    planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
-    let archives = known_archives(setup);
-    K::complete(&change, &mut planned, &archives);
-    let read = K::read(&planned, &archives, &mut diagnostics);
-    let mut of_state = Problems::new();
-    if diagnostics.iter().any(|problem| problem.is_error_if_new) && !change.is_creation() {
-        K::read(&change.prior, &archives, &mut of_state);
-    }
-    let mut diagnostics = diagnostics.errors_since(&of_state);
-    diagnostics.extend(K::check(&planned, &archives));
-    reservation::note::<K::Desired>(setup, stored);
-    let mut private = change.private.clone();
-    if change.is_creation() {
-        let protected = reservation::check_replacement::<K::Desired>(setup, &change.private);
-        if protected.has_errors() {
-            diagnostics.extend(protected);
-        } else {
-            plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
-        }
-    } else {
-        match Observed::load(&change.private) {
-            Ok(known) => {
-                let known = known.unwrap_or_default();
-                let age = generation::age(stored, &known);
-                // Core plans again once all values are known, but has replaced machines by then.
-                let uncertain = configured.nodes.uncertain(&stored.nodes);
-                let digests = generation::digests::<K>(&change.config);
-                if change.config.to_value().is_wholly_known() || !uncertain.is_empty() {
-                    diagnostics.extend(generation::check::<K>(&change.prior, Some(&digests), &age));
-                }
-                let consent =
-                    plan_change::<K>(setup, &change, &known, &mut planned, &read, &mut diagnostics)
-                        .await;
-                generation::plan(&change.prior, &age, &mut planned);
-                let digests = planned.common().generation.is_unknown().then_some(digests);
-                private = known.store_planned(&private, &Planned { consent, digests });
-            }
-            Err(too_new) => {
-                diagnostics.error(
-                    Path::NONE,
-                    "The state is from a newer provider",
-                    format!("{too_new}."),
-                );
+    let (mut draft, mut private) = (Draft::<K>::read(setup, &change), change.private.clone());
+    reservation::note::<K::Desired>(setup, change.prior.common());
+    match Observed::load(&private) {
+        _ if change.is_creation() => draft.plan_creation().await,
+        Ok(known) => {
+            let known = known.unwrap_or_default();
+            let passed = draft.plan_generation(&known).await;
+            // Otherwise the bytes stay as they are, because Core compares them.
+            if passed != Planned::load(&private) {
+                private = known.store_planned(&passed);
             }
         }
+        Err(too_new) => {
+            let summary = "The state is from a newer provider";
+            draft.problems.error(Path::NONE, summary, format!("{too_new}."));
+        }
     }
+    let Draft { planned, problems: mut diagnostics, .. } = draft;
     let found = K::check_plan(&change, &planned);
     diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
     let identity = identity::of(planned.common());
     Plan { planned, private, identity, diagnostics }
 }
 
-/// The target to query, if the provider is configured. Reports invalid SSH settings.
-fn target<K: Kind>(
-    setup: &Setup,
-    read: &Read<K::Desired>,
-    desired: &K::Desired,
-    diagnostics: &mut Problems,
-) -> Option<Target<K::Desired>> {
-    let context = ready(setup).ok()?;
-    let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
-    let target = target.map_err(|found| diagnostics.extend(found)).ok()?;
-    Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })
+/// A plan in progress.
+struct Draft<'a, K: Kind> {
+    setup: &'a Setup,
+    change: &'a Change<K::Config>,
+    read: Read<K::Desired>,
+    planned: K::Config,
+    problems: Problems,
 }
 
-async fn plan_creation<K: Kind>(
-    setup: &Setup,
-    config: &K::Config,
-    planned: &mut K::Config,
-    read: &Read<K::Desired>,
-    diagnostics: &mut Problems,
-) {
-    planned.mark_computed_unknown();
-    planned.common_mut().reports.clear_drift();
-    planned.common_mut().generation = i64::from(Generation::FIRST).into();
-    if let Ok(context) = ready(setup) {
-        diagnostics.extend(K::reserve(&context, planned));
+impl<'a, K: Kind> Draft<'a, K> {
+    /// Applies the defaults, and validates the result.
+    fn read(setup: &'a Setup, change: &'a Change<K::Config>) -> Self {
+        let (mut planned, archives) = (change.planned.clone(), known_archives(setup));
+        let (stored, configured) = (change.prior.common(), change.config.common());
+        planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
+        K::complete(change, &mut planned, &archives);
+        let (mut problems, mut of_state) = (Problems::new(), Problems::new());
+        let read = K::read(&planned, &archives, &mut problems);
+        if problems.iter().any(|problem| problem.is_error_if_new) && !change.is_creation() {
+            K::read(&change.prior, &archives, &mut of_state);
+        }
+        let mut problems = problems.errors_since(&of_state);
+        problems.extend(K::check(&planned, &archives));
+        Self { setup, change, read, planned, problems }
     }
-    if let Some(desired) = &read.desired {
-        preview_creation::<K>(setup, config, planned, read, desired, diagnostics).await;
-    }
-}
 
-async fn preview_creation<K: Kind>(
-    setup: &Setup,
-    config: &K::Config,
-    planned: &mut K::Config,
-    read: &Read<K::Desired>,
-    desired: &K::Desired,
-    diagnostics: &mut Problems,
-) {
-    K::set_derived(planned, desired);
-    planned.common_mut().reports.announce(&Reports::default(), desired.announce_creation());
-    let mut view = View::of(desired.clone(), Observed::default());
-    if let Some(target) = target::<K>(setup, read, desired, diagnostics) {
-        observe::<K>(&target, config, planned, &mut view, diagnostics).await;
+    async fn plan_creation(&mut self) {
+        let (setup, planned) = (self.setup, &mut self.planned);
+        let protected = reservation::check_replacement::<K::Desired>(setup, &self.change.private);
+        if protected.has_errors() {
+            return self.problems.extend(protected);
+        }
+        planned.mark_computed_unknown();
+        planned.common_mut().reports.clear_drift();
+        planned.common_mut().generation = i64::from(Generation::FIRST).into();
+        if let Ok(context) = ready(setup) {
+            self.problems.extend(K::reserve(&context, planned));
+        }
+        let Some(mut creation) = self.read.desired.clone().map(Creation::of) else { return };
+        self.observe_creation(&mut creation.view).await;
+        let assessment = creation.assess(take(&mut self.problems));
+        self.copy(assessment);
     }
-    diagnostics.extend(K::Desired::check(Stage::PlanCreation, &view));
-}
 
-/// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
-async fn observe<K: Kind>(
-    target: &Target<K::Desired>,
-    config: &K::Config,
-    planned: &mut K::Config,
-    view: &mut View<K::Desired>,
-    diagnostics: &mut Problems,
-) {
-    let Target { hosts, desired, .. } = target;
-    let owner = desired.owner();
-    let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
-    let timed = async {
-        let started_ms = now_ms();
-        let facts = probe(hosts, &owner, request, diagnostics).await;
-        (facts, started_ms..=now_ms())
-    };
-    let early = K::query_early(target, Stage::PlanCreation);
-    let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
-    resume::check_state::<K>(target, &mut facts).await;
-    reservation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
-    // A resource that keeps its ID replaces nothing.
-    if desired.id().is_empty() {
-        match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
-            Ok(id) => view.replaced = id,
-            Err(protected) => return diagnostics.extend(protected),
+    /// Plans an update and the generation that it records. Returns what its apply needs.
+    async fn plan_generation(&mut self, known: &Observed) -> Planned {
+        let Change { prior, config, .. } = self.change;
+        let age = generation::age(prior.common(), known);
+        // Core plans again once all values are known, but has replaced machines by then.
+        let uncertain = config.common().nodes.uncertain(&prior.common().nodes);
+        let digests = generation::digests::<K>(config);
+        if config.to_value().is_wholly_known() || !uncertain.is_empty() {
+            self.problems.extend(generation::check::<K>(prior, Some(&digests), &age));
+        }
+        let consent = self.plan_change(known).await;
+        generation::plan(prior, &age, &mut self.planned);
+        let digests = self.planned.common().generation.is_unknown().then_some(digests);
+        Planned { consent, digests }
+    }
+
+    /// Returns the disruptions that the plan announces.
+    async fn plan_change(&mut self, known: &Observed) -> Consent {
+        let update = self.observe_machines(known).await;
+        let mut course = update.course();
+        match &mut course {
+            Course::Unknown(_) => K::mark_derived_unknown(&mut self.planned),
+            Course::Recreation(creation) => self.observe_creation(&mut creation.view).await,
+            Course::InPlace(view) => self.observe_change(view).await,
+        }
+        self.planned.common_mut().reports.clear_drift();
+        let differs = self.planned != self.change.prior;
+        let assessment = update.assess(&course, differs, take(&mut self.problems));
+        self.copy(assessment)
+    }
+
+    fn copy(&mut self, assessment: Assessment) -> Consent {
+        assessment.report(&mut self.planned.common_mut().reports);
+        self.problems = assessment.problems;
+        assessment.consent
+    }
+
+    async fn observe_machines(&mut self, known: &Observed) -> Update<K::Desired> {
+        let Self { setup, change, read, planned, problems } = self;
+        if let Ok(context) = ready(setup) {
+            refuse_wrong_keys(&context, &read.nodes, problems);
+        }
+        let mut corrected = change.prior.clone();
+        Update {
+            machines: machines::observe::<K>(setup, &mut corrected, known, read, problems).await,
+            before: K::read(&corrected, &known_archives(setup), &mut Problems::new()).desired,
+            desired: read.desired.clone().ok_or_else(|| read.unknown.clone()),
+            prior: change.prior.common().clone(),
+            configured: change.config.common().clone(),
+            refreshed: known.clone(),
+            stores_settings: with_settings(&change.prior, planned) != change.prior,
         }
     }
-    // As a refresh would. With create_before_destroy, the apply would otherwise resume the object
-    // that it then destroys.
-    if let Some(id) = &view.replaced {
-        session::claim(hosts, &mut facts, &owner, id).await;
-    }
-    view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
-        && config.to_value().is_wholly_known();
-    view.observed = Observed::of(facts);
-    diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
-    view.answers = answers;
-    diagnostics.extend(warnings);
-    K::query(target, Stage::PlanCreation, view, config, planned, diagnostics).await;
-    resume::check_configuration(view);
-}
 
-/// Observes what the plan of an update needs, and copies the planner's assessment. Returns the
-/// disruptions that it announces.
-async fn plan_change<K: Kind>(
-    setup: &Setup,
-    change: &Change<K::Config>,
-    known: &Observed,
-    planned: &mut K::Config,
-    read: &Read<K::Desired>,
-    diagnostics: &mut Problems,
-) -> Consent {
-    let prior = &change.prior;
-    let stores_settings = stores_settings(prior, planned);
-    let machines = match ready(setup) {
-        Ok(context) => {
-            refuse_wrong_keys(&context, &read.nodes, diagnostics);
-            Machines::<K>::observe(&context, prior, known, read, diagnostics).await
+    async fn observe_change(&mut self, view: &mut View<K::Desired>) {
+        if let Some(target) = self.target(&view.desired) {
+            let Self { change, planned, problems, .. } = self;
+            reservation::take_ports(&target.hosts, view, problems);
+            K::query(&target, Stage::PlanChange, view, &change.config, planned, problems).await;
         }
-        Err(_) => Machines::unchanged(prior, known),
-    };
-    let before = K::read(&machines.prior, &known_archives(setup), &mut Problems::new()).desired;
-    if let Some(before) = &before {
-        let mut uncertain = change.config.common().nodes.uncertain(&prior.common().nodes);
-        // The previous machine still answers, so Core has yet to replace it.
-        let doomed = machines.pending.iter().filter(|key| machines.probed[*key].known().is_some());
-        uncertain.extend(doomed.map(ToString::to_string));
-        let unknown = change.config.common().nodes.unknown_identities(&prior.common().nodes);
-        diagnostics.extend(name_unknown(before.check_machine_loss(&uncertain, known), &unknown));
+        if let Some(desired) = &self.read.desired {
+            K::set_derived(&mut self.planned, desired);
+        }
     }
-    // Also while inputs are unknown: Core plans again during the apply, and compares the results.
-    planned.common_mut().reports.clear_drift();
-    let Some(desired) = &read.desired else {
-        K::mark_derived_unknown(planned);
-        let reports = &mut planned.common_mut().reports;
-        (reports.change_plan, reports.status) = (Attr::unknown(), Attr::unknown());
-        let what = titled::<K::Desired>(&prior.common().name.or_default());
-        let unknown = K::unknown(planned);
-        computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
-        return Consent::default();
-    };
-    let recreated = |desired: &K::Desired| before.as_ref()?.recreated(desired, &machines.known);
-    let recreated = recreated(desired).and_then(|_| {
-        K::expect_recreation(planned);
-        recreated(&K::read(planned, &known_archives(setup), &mut Problems::new()).desired?)
-    });
-    if let Some(desired) = &recreated {
-        diagnostics
-            .warning(
-                Path::NONE,
-                format!(
-                    "{}: the previous hosts must stay off",
-                    titled::<K::Desired>(desired.name().as_str())
-                ),
-                "One that returns would serve its old data to clients. Its later backups do not \
-                 count, and it stops uploading them if its helper is from 0.5.0 or later.",
-            )
-            .hint(format!(
-                "Erase their disks, or run this on each before it reaches the network:\n  {}",
-                leave_command(&desired.owner(), desired.id())
-            ));
-        planned.common_mut().reports.status = Attr::unknown();
-        preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
-        return Consent::default();
+
+    /// Unreachable hosts may be created by the same apply.
+    async fn observe_creation(&mut self, view: &mut View<K::Desired>) {
+        K::set_derived(&mut self.planned, &view.desired);
+        let Some(target @ Target { hosts, desired, .. }) = &self.target(&view.desired) else {
+            return;
+        };
+        let (Self { change, planned, problems, .. }, owner) = (self, desired.owner());
+        let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
+        let timed = async {
+            let started_ms = now_ms();
+            (probe(hosts, &owner, request, problems).await, started_ms..=now_ms())
+        };
+        let early = K::query_early(target, Stage::PlanCreation);
+        let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
+        resume::check_state::<K>(target, &mut facts).await;
+        reservation::take_ports(hosts, view, problems);
+        // A resource that keeps its ID replaces nothing.
+        if desired.id().is_empty() {
+            match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, problems) {
+                Ok(id) => view.replaced = id,
+                Err(protected) => return problems.extend(protected),
+            }
+        }
+        // As a refresh would. With create_before_destroy, the apply would otherwise resume the
+        // object that it then destroys.
+        if let Some(id) = &view.replaced {
+            session::claim(hosts, &mut facts, &owner, id).await;
+        }
+        view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
+            && change.config.to_value().is_wholly_known();
+        (view.observed, view.answers) = (Observed::of(facts), answers);
+        problems.extend(clock::warn(desired, &view.observed, &period_ms));
+        problems.extend(warnings);
+        K::query(target, Stage::PlanCreation, view, &change.config, planned, problems).await;
+        resume::check_configuration(view);
     }
-    let configured = match &before {
-        Some(before) => desired.clone().succeeding(before),
-        None => desired.clone(),
-    };
-    let forgets_unreachable = planned.common().forget_unreachable.is_true();
-    let mut view = View {
-        before,
-        known: machines.known,
-        connection_changed: !machines.probed.is_empty(),
-        // Core also plans an update before a destroy, which can succeed only with this setting.
-        stores_settings_only: stores_settings || forgets_unreachable,
-        ..View::of(configured, known.clone())
-    };
-    if let Some(target) = target::<K>(setup, read, &view.desired, diagnostics) {
-        view.observed.hosts.extend(machines.probed);
-        let former = view.before.as_ref().map(OnHosts::claimed_ports);
-        let mut ports = view.desired.claimed_ports();
-        ports.retain(|(_, port)| {
-            let mut former = former.iter().flatten();
-            !former.any(|(_, former)| former == port)
-        });
-        reservation::take_ports(&target.hosts, &ports, diagnostics);
-        K::query(&target, Stage::PlanChange, &mut view, &change.config, planned, diagnostics).await;
+
+    /// The target to query, if the provider is configured. Reports invalid SSH settings.
+    fn target(&mut self, desired: &K::Desired) -> Option<Target<K::Desired>> {
+        let (context, read) = (ready(self.setup).ok()?, &self.read);
+        let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
+        let target = target.map_err(|found| self.problems.extend(found)).ok()?;
+        Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })
     }
-    K::set_derived(planned, desired);
-    let reports = &prior.common().reports;
-    let update = Update {
-        view,
-        pending: machines.pending,
-        has_drift: reports.has_drift(),
-        changes_state: planned != prior,
-        forgets_unreachable,
-        problems: std::mem::take(diagnostics),
-    };
-    let assessment = update.assess();
-    *diagnostics = assessment.problems;
-    let planned = &mut planned.common_mut().reports;
-    if let Some(steps) = assessment.steps {
-        planned.announce(reports, steps);
-    }
-    if assessment.are_steps_open {
-        planned.change_plan = Attr::unknown();
-    }
-    if assessment.is_status_unknown {
-        planned.status = Attr::unknown();
-    }
-    assessment.consent
 }

@@ -14,8 +14,8 @@ use runtime::setup::{not_read, ready};
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{
-    Kind, Target, deletion::is_protected, generation, identity::present, observe::warn_unobserved,
-    record_observation, reservation, settings::Hosted as _, titled,
+    Event, Kind, Observer, Target, deletion::is_protected, generation, identity::present,
+    observe::warn_unobserved, record, reservation, settings::Hosted as _, titled,
 };
 use crate::{clock::now_ms, context::Setup, remote::session};
 
@@ -60,7 +60,7 @@ pub(super) async fn read<K: Kind>(
         K::Desired::MAY_DISAPPEAR && view.observed.is_gone() && !K::may_have_moved(&target).await;
     if is_gone {
         // An interrupted removal may not have notified related resources, and no destroy follows.
-        diagnostics.extend(K::after_removal(&target).await);
+        diagnostics.extend(K::notify(&target, Event::Removed).await);
     }
     if is_gone && !is_kept {
         if K::Desired::HOLDS_DATA {
@@ -77,8 +77,7 @@ pub(super) async fn read<K: Kind>(
         return Outcome::absent(diagnostics);
     }
     let mut values = current.state;
-    K::drop_outdated(&mut values);
-    record_observation::<K>(&mut values, desired, &view.observed);
+    record::<K>(&mut values, desired, &view.observed, Observer::Refresh);
     let steps = &mut values.common_mut().reports.change_plan;
     if steps.is_null() {
         *steps = Attr::Known(Vec::new());

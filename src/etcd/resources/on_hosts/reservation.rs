@@ -1,10 +1,10 @@
 //! The start of a creation on hosts: reserving its name and ports, and detecting what it replaces
 //! or resumes.
 
-use model::{AttributeName, Path, Problem, Problems};
+use model::{Path, Problem, Problems};
 use planner::{
     config::common::Common,
-    lifecycle::on_hosts::{self, OnHosts},
+    lifecycle::on_hosts::{self, OnHosts, View},
     name::Name,
     observation::{facts::Fact, observed::Observed},
 };
@@ -61,12 +61,8 @@ pub(crate) fn plan(
 
 /// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(crate) fn take_ports(
-    hosts: &Hosts,
-    ports: &[(AttributeName, u16)],
-    diagnostics: &mut Problems,
-) {
-    for (attribute, port) in ports {
+pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: &mut Problems) {
+    for (attribute, port) in view.new_ports() {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
         if !hosts.context().names.take(When::Planned, &claim, names) {
@@ -75,7 +71,7 @@ pub(crate) fn take_ports(
                 "Another new resource in this configuration uses the same port on the same hosts.",
             )
             .with_hint("Give each resource its own ports.");
-            diagnostics.push(error.at(*attribute));
+            diagnostics.push(error.at(attribute));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Attributes that an update stores without touching a host.
 
-use model::{Attr, Model, Problems};
+use model::{Model, Problems};
 use planner::config::common::Common;
 use tf_plugin::provider::{Change, Outcome};
 
@@ -42,17 +42,6 @@ pub(super) fn is_unchanged<M: Hosted>(prior: &M, planned: &M) -> bool {
     state == *planned
 }
 
-/// Whether a plan changes the settings. If so and the resource is unhealthy, `status` becomes
-/// unknown, which defers a postcondition on it until the settings have been stored.
-pub(super) fn stores_settings<M: Hosted>(prior: &M, planned: &mut M) -> bool {
-    let is_stored = with_settings(prior, planned) != *prior;
-    let status = &mut planned.common_mut().reports.status;
-    if is_stored && status.as_deref() != Some("ready") {
-        *status = Attr::unknown();
-    }
-    is_stored
-}
-
 /// The state after an update that needs no host: either the plan is wholly known, or only settings
 /// change.
 pub(super) fn without_hosts<M: Hosted>(prior: &M, planned: &M) -> Option<M> {
@@ -80,7 +69,7 @@ pub(super) fn updated<M: Hosted>(
 
 #[cfg(test)]
 mod tests {
-    use model::Value;
+    use model::{Attr, Value};
 
     use super::*;
 
@@ -103,9 +92,7 @@ mod tests {
     fn settings_are_stored_without_hosts_and_despite_failures() {
         let sick = || "2 of 3 members healthy".into();
         let prior = object(sick(), None, 1);
-        let mut planned = object(sick(), Some(true), 1);
-        assert!(stores_settings(&prior, &mut planned));
-        assert!(planned.common.reports.status.is_unknown(), "a postcondition cannot stop the plan");
+        let planned = object(Attr::unknown(), Some(true), 1);
         let stored = Some(object(sick(), Some(true), 1));
         assert_eq!(without_hosts(&prior, &planned), stored);
         // The settings change together with something that needs the hosts.
@@ -119,17 +106,5 @@ mod tests {
             identity: Value::Null,
         };
         assert_eq!(updated(change, Err(Problems::new())).state, stored);
-    }
-
-    #[test]
-    fn status_stays_known_if_healthy_or_settings_are_unchanged() {
-        let ready = object("ready".into(), None, 1);
-        let mut planned = object("ready".into(), Some(true), 1);
-        assert!(stores_settings(&ready, &mut planned));
-        assert!(planned.to_value().is_wholly_known());
-        let prior = object("sick".into(), None, 1);
-        let mut planned = object("sick".into(), None, 2);
-        assert!(!stores_settings(&prior, &mut planned));
-        assert!(planned.to_value().is_wholly_known());
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use host::Patience;
-use model::Problems;
+use model::{AttributeName, Problems};
 use planner::{
     config::{node::NodeConfig, nodes::Nodes},
     lifecycle::on_hosts::OnHosts,
@@ -19,6 +19,8 @@ pub(crate) struct Read<D> {
     pub(crate) issuer: Option<Handle>,
     /// `None` if a value is invalid or unknown.
     pub(crate) desired: Option<D>,
+    /// The attributes that determine the steps, and are known only after apply.
+    pub(crate) unknown: Vec<AttributeName>,
 }
 
 /// A valid configuration with access to its hosts.
@@ -42,7 +44,7 @@ impl<D: OnHosts> Target<D> {
     ) -> Result<Self, Problems> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
         let mut hosts = Hosts::new(context, &nodes.entries)?;
-        hosts.set_patience(Patience::Brief, |key| desired.can_spare(key));
+        hosts.set_patience(Patience::Brief, |_| D::FAILS_OVER && desired.nodes().len() > 1);
         // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
         let mut ca = Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?;
         ca.set_patience(Patience::FullOnce, |_| true);

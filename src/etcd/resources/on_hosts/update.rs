@@ -21,12 +21,12 @@ use runtime::{
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Job, Kind, RunResult, Target,
+    Event, Job, Kind, RunResult, Target,
     create::recreate,
     generation,
     identity::present,
     leaving::{check_leaving, leave, leaving, try_dead_hosts},
-    machines::Machines,
+    machines,
     observe::unobserved,
     settings::{Hosted as _, is_unchanged, updated, with_settings, without_hosts},
     stored, timer_helper,
@@ -48,12 +48,11 @@ pub(super) async fn update<K: Kind>(
         let ignored = &mut Problems::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
-            Machines::<K>::observe(&context, &change.prior, &known, &planned, ignored).await;
-        let unknown = machines.probed.iter().filter(|(_, fact)| fact.known().is_none());
-        unidentified.extend(unknown.map(|(key, _)| key.clone()));
-        if !machines.probed.is_empty() {
-            (change.prior, change.private) =
-                (machines.prior, machines.known.store_planned(&machines.known.store(), &passed));
+            machines::observe::<K>(setup, &mut change.prior, &known, &planned, ignored).await;
+        let probed = &machines.probed;
+        unidentified.extend(probed.hosts.keys().filter(|key| probed.host(key).is_none()).cloned());
+        if !probed.hosts.is_empty() {
+            change.private = machines.known.store_planned(&passed);
         }
         if let Some(desired) = &planned.desired {
             let refusal = check_leaving::<K>(&context, &change, desired, &known).await;
@@ -71,7 +70,7 @@ pub(super) async fn update<K: Kind>(
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
                 let known = Observed::load(&outcome.private).ok().flatten().unwrap_or_default();
-                change.private = known.store_planned(&outcome.private, &passed);
+                change.private = known.store_planned(&passed);
                 change.prior = outcome.state.unwrap_or_default();
             }
             Err(diagnostics) => {
@@ -93,7 +92,8 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
-    if !before.is_split(&configured) {
+    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
+    if before.partial_updates(&configured, &Observed::default(), &known).is_empty() {
         return Vec::new();
     }
     let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
@@ -102,7 +102,6 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
     };
     let limit = change.planned.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(&target, Stage::Change, limit).await;
-    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
     let planned = |update: PartialUpdate<K::Desired>| {
         let mut planned = change.planned.clone();
         for key in update.deferred {
@@ -127,7 +126,8 @@ async fn try_update<K: Kind>(
     }
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, &change.planned)?;
-    let before = K::read(&change.prior, &context.archives, &mut Problems::new()).desired;
+    let prior = &K::read(&change.prior, &context.archives, &mut Problems::new());
+    let before = prior.desired.clone();
     if let Some(before) = &before {
         target.desired = target.desired.succeeding(before);
     }
@@ -162,7 +162,7 @@ async fn try_update<K: Kind>(
         .map_err(|error| error.problem(format!("{what} could not start")))?;
     if age.missed().is_none() && is_unchanged(&change.prior, &change.planned) && is_only_step(&view)
     {
-        generation::record::<K>(hosts, desired, change, &view.observed, age.next()).await;
+        generation::record::<K>(&target, desired.id(), change, &view.observed, age.next()).await;
         let ran =
             RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
         return Ok(stored::<K>(change, desired, ran, Problems::new()));
@@ -214,7 +214,7 @@ async fn try_update<K: Kind>(
     if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
         return Err(diagnostics::blocked(&what, &reasons, next).into());
     }
-    diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
+    diagnostics.extend(K::notify(&target, Event::Changed { prior }).await);
     if !leaves_first {
         diagnostics.extend(leave::<K>(&context, change, desired).await);
     }
@@ -222,7 +222,7 @@ async fn try_update<K: Kind>(
         return Err(diagnostics);
     }
     if change.planned.common().generation.is_unknown() {
-        generation::record::<K>(hosts, desired, change, &ran.observed, age.next()).await;
+        generation::record::<K>(&target, desired.id(), change, &ran.observed, age.next()).await;
         ran.generation = Some(age.next());
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))

@@ -48,3 +48,13 @@ pub(crate) async fn observe_hosts(
     }
     (facts, errors)
 }
+
+/// Reads only the ledgers, the journals and the generations.
+pub(crate) async fn observe_records(
+    hosts: &Hosts,
+    owner: &str,
+    limit: Duration,
+) -> (Facts, Vec<HostError>) {
+    let request = ObserveRequest { owners: vec![owner.to_owned()], ..ObserveRequest::default() };
+    observe_hosts(hosts, owner, limit, |_| request.clone()).await
+}

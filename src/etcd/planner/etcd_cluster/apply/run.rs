@@ -346,7 +346,7 @@ mod tests {
         };
         let consent: Consent = restart("3.6.16").grant().into_iter().collect();
         let passed = Planned { consent: consent.clone(), digests: None };
-        let planned = facts.store_planned(&facts.store(), &passed);
+        let planned = facts.store_planned(&passed);
         assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
         let loaded = Planned::load(&planned).consent;
         let covers =
@@ -354,7 +354,7 @@ mod tests {
         assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
         // A failed apply leaves the planned private state behind, and the next plan must not
         // inherit its consent.
-        assert_eq!(facts.store_planned(&planned, &Planned::default()), facts.store());
+        assert_eq!(facts.store_planned(&Planned::default()), facts.store());
         assert_eq!(Planned::load(&facts.store()), Planned::default());
     }
 

@@ -42,6 +42,16 @@ impl Restore {
         })
     }
 
+    /// Sets `from` as the block does.
+    pub(crate) fn unpin(&mut self) {
+        self.from = self.selection.first().unwrap_or(&self.from).clone();
+    }
+
+    /// Whether the source is a backup, both in the block and as it is pinned.
+    pub(crate) fn is_from_backup(&self) -> bool {
+        self.selection.iter().take(1).chain([&self.from]).all(|from| !from.starts_with(MEMBER))
+    }
+
     /// Whether both come from the same block.
     pub(crate) fn is_same_request(&self, other: &Self) -> bool {
         (&self.selection, &self.trigger, &self.lost_nodes)

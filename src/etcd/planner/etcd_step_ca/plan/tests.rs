@@ -107,7 +107,7 @@ fn creates_a_ca_and_resumes_from_any_point() {
         install step-ca 0.30.2 and step 0.30.2 on node 1 (10.0.1.10)
         generate the root, the intermediate and provisioner etcd-provisioner on node 1 (10.0.1.10)
         start step-ca on port 9000"#]]
-    .assert_eq(&desired.announce_creation().join("\n"));
+    .assert_eq(&desired.announce_creation(&crate::etcd_step_ca::Answers::default()).join("\n"));
 }
 
 #[test]

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use futures::future::{join_all, try_join_all};
 use host::proto::EnsureRequest;
 use planner::etcd_cluster::{
-    Convergence, Failure, Halt, Observed, Rollout, Run, Task, names, updated_records,
+    ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum, names,
+    updated_records,
 };
 use runtime::{
     diagnostics::{HostError, chain},
@@ -202,6 +203,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         let archives = self.archives.remove(&self.job.desired.version).into_iter().flatten();
 
         RunResult {
+            has_lost_quorum: has_lost_quorum(&ClusterState::new(self.job.desired, &self.converged)),
             result,
             observed: self.converged,
             exists: self.exists,

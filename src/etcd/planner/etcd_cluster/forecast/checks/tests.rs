@@ -35,7 +35,7 @@ fn tuned(members: usize) -> Desired {
 
 /// What the checks report, one line each. The planner's blockers are not among them.
 fn reported(view: &View) -> Vec<String> {
-    let problems = Update::of(view.clone()).assess().problems.0.into_iter();
+    let problems = Update::assess_view(view.clone()).problems.0.into_iter();
     problems
         .filter(|problem| !problem.summary.ends_with("part of the change is blocked"))
         .map(|problem| {

@@ -20,7 +20,7 @@ use crate::{
 
 /// Whether the change takes several updates. After a forced new cluster the other nodes rejoin,
 /// whichever machines they are on.
-pub(crate) fn applies(before: &Desired, desired: &Desired) -> bool {
+fn applies(before: &Desired, desired: &Desired) -> bool {
     moves(before, desired).len() > 1 && !forces_new_cluster(before, desired)
 }
 
@@ -51,6 +51,7 @@ pub(crate) fn updates(
 ) -> Vec<PartialUpdate<Desired>> {
     let (keys, arrived) = order(before, desired, observed, known);
     (arrived.max(1)..keys.len())
+        .filter(|_| applies(before, desired))
         .map(|count| PartialUpdate {
             desired: moved(before, desired, &keys[..count]),
             deferred: keys[count..].to_vec(),

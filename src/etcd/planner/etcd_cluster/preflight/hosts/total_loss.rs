@@ -18,9 +18,7 @@ fn is_wiped(before: &Desired, known: &Observed) -> bool {
 
 /// Whether a backup is to replace all nodes of `before`.
 fn is_declared(before: &Desired, desired: &Desired, known: &Observed) -> bool {
-    let Some(restore) =
-        desired.restore.as_ref().filter(|restore| restore.source_member().is_none())
-    else {
+    let Some(restore) = desired.restore.as_ref().filter(|restore| restore.is_from_backup()) else {
         return false;
     };
     let leaving = before.leaving(desired);

@@ -105,7 +105,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
             known: facts.clone(),
             ..View::of(configured.succeeding(&kept), facts.clone())
         };
-        let problems = Update::of(view).assess().problems.0;
+        let problems = Update::assess_view(view).problems.0;
         problems.iter().any(|problem| {
             problem.is_error()
                 && problem.summary.starts_with("A lost certificate cannot be restored")

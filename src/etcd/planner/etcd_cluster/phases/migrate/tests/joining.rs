@@ -3,12 +3,16 @@
 use formats::alarm::Alarm;
 
 use super::*;
-use crate::observation::facts::{Authentication, CheckResult};
+use crate::{
+    etcd_cluster::has_lost_quorum,
+    observation::facts::{Authentication, CheckResult},
+};
 
 #[test]
 fn members_join_one_at_a_time_and_the_plan_stops_for_the_clients() {
     let desired = joining();
-    let mut text = desired.announce_creation().join("\n") + "\n\n";
+    let mut text =
+        desired.announce_creation(&crate::etcd_cluster::Answers::default()).join("\n") + "\n\n";
     text += &planned(&desired, &prepared(false));
     text += &planned(&desired, &prepared(true));
     expect![[r#"
@@ -159,11 +163,11 @@ fn a_tls_fault_names_its_side_and_a_route() {
 #[test]
 fn quorum_is_lost_only_if_neither_side_serves() {
     let mut observed = prepared(true);
-    assert!(!joining().has_lost_quorum(&observed));
+    assert!(!has_lost_quorum(&ClusterState::new(&joining(), &observed)));
     for id in OLD {
         stop_old(&mut observed, id);
     }
-    assert!(joining().has_lost_quorum(&observed));
+    assert!(has_lost_quorum(&ClusterState::new(&joining(), &observed)));
     let status = joining().status(&observed);
     assert!(status.contains("the old member at https://10.0.2.1:2379"), "{status}");
 }

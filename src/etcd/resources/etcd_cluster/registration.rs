@@ -1,0 +1,48 @@
+//! Keeps a cluster's entry in the register of its CA current.
+
+use model::Problems;
+use planner::etcd_cluster::Desired;
+
+use super::{EtcdCluster, certify};
+use crate::{
+    on_hosts::{Event, Read, Target},
+    remote::hosts::Hosts,
+};
+
+pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluster>) -> Problems {
+    let Target { ca, desired, .. } = target;
+    match event {
+        // The name may still be registered to a creation that was just removed, and the CA would
+        // then refuse to sign.
+        Event::Creating { view, id } => match &view.answers.registered {
+            Some(former) if former.id != id => {
+                certify::forget(ca, &desired.with(|next| next.id.clone_from(&former.id))).await
+            }
+            _ => Problems::new(),
+        },
+        Event::Changed { prior } => update(ca, desired, prior).await,
+        Event::GenerationRecorded => Problems::new(),
+        Event::Removed => certify::forget(ca, desired).await,
+    }
+}
+
+/// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a
+/// backup that lacks it. A recovery without the state probes the nodes that the CA has recorded.
+async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Problems {
+    let Some(former) = &prior.issuer else { return Problems::new() };
+    let keeps_issuer = former.issuer == desired.issuer;
+    let keeps_nodes = prior.desired.as_ref().is_some_and(|before| {
+        before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
+    });
+    if keeps_issuer && keeps_nodes {
+        return Problems::new();
+    }
+    if keeps_issuer || desired.change.former_issuer.is_none() {
+        return certify::enter(ca, desired).await;
+    }
+    let registered = desired.with(|next| next.issuer = former.issuer.clone());
+    match Hosts::known(ca.context(), &former.nodes) {
+        Ok(ca) => certify::forget(&ca, &registered).await,
+        Err(problems) => problems,
+    }
+}
