@@ -87,6 +87,14 @@ impl Interceptor for Operator {
     }
 }
 
+/// The argument of [`Node::call`] that sends a request with a method of [`Client`].
+#[macro_export]
+macro_rules! rpc {
+    ($method:ident, $request:expr) => {
+        |mut client| async move { client.$method($request).await }
+    };
+}
+
 /// The helper on a host. Cheap to clone; all clones share one connection.
 #[derive(Clone)]
 pub struct Node {
@@ -186,8 +194,7 @@ impl Node {
     /// Makes one call; `name` is for errors and logs.
     ///
     /// ```ignore
-    /// let facts =
-    ///     node.call("Observe", |mut client| async move { client.observe(request).await }).await?;
+    /// let facts = node.call("Observe", rpc!(observe, request)).await?;
     /// ```
     pub async fn call<T, C, F>(&self, name: &'static str, call: C) -> Result<T, NodeError>
     where

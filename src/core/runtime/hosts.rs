@@ -12,6 +12,7 @@ use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::Futures
 use host::{
     Client, Node, Patience, SshTarget,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
+    rpc,
 };
 use model::{Problem, Problems};
 use planning::config::node::{NODES, NodeConfig};
@@ -209,7 +210,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         key: &NodeKey,
         request: ObserveRequest,
     ) -> Result<ObserveResponse, HostError> {
-        self.call(key, "Observe", |mut client| async move { client.observe(request).await }).await
+        self.call(key, "Observe", rpc!(observe, request)).await
     }
 
     /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.

@@ -3,9 +3,12 @@
 use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
 use formats::name::NodeKey;
-use host::proto::{
-    BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
-    build_image_event::{Event, Phase},
+use host::{
+    proto::{
+        BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
+        build_image_event::{Event, Phase},
+    },
+    rpc,
 };
 use model::Problems;
 use planning::config::node::NodeConfig;
@@ -133,9 +136,7 @@ impl Builder {
     /// Checks that the host can run a build, without changing it.
     pub(super) async fn probe(&self) -> Result<(), ArtifactError> {
         let request = ProbeEngineRequest { engine: self.engine.clone() };
-        let probe = self.hosts.call(&self.key, "ProbeEngine", |mut client| async move {
-            client.probe_engine(request).await
-        });
+        let probe = self.hosts.call(&self.key, "ProbeEngine", rpc!(probe_engine, request));
         probe.await?;
         Ok(())
     }

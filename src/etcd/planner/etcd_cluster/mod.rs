@@ -23,10 +23,13 @@ mod step;
 mod takeover;
 
 pub use apply::creation::{is_abandoned, may_hold_data};
+pub use apply::failed_start::{discard_data, start_hints};
 pub use apply::final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot};
 pub use apply::notes::{Note, Notes};
 pub use apply::records::updated_records;
+pub use apply::restore::{Build, NodeRestore, restored_rules};
 pub use apply::rollout::Rollout;
+pub use apply::route::{Handover, Route};
 pub use apply::run::{Run, awaits_rejoin, transient_fault};
 pub use blocker::{Blocker, Discard, Location, Misplaced, Obstacle, Split, Unsafe};
 pub use change::ca_rotation::{Overlap, QuorumExceptions};
@@ -37,7 +40,7 @@ pub use formats::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_drain, tolerates_short_drain};
 pub use phases::plan::plan;
-pub use phases::recovery::force_new_cluster::FORGETS_OTHERS;
+pub use phases::recovery::force_new_cluster::written_forced;
 pub use phases::recovery::restore::is_pending as is_restore_pending;
 pub use phases::restarts::prepare_upgrade::v2_checks;
 pub use phases::transitions::change_version::{has_settled, version_path};
@@ -64,11 +67,11 @@ pub use render::install::{
 };
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
-    Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data, kept_rules,
-    revision_bump, shutdown,
+    Restoration, Shutdown, backup_in_progress, backup_to_restore, kept_rules, revision_bump,
+    shutdown,
 };
 pub use render::revocation::{revocation_list, revocation_timer};
-pub use render::running::{as_it_runs, halfway_moved};
+pub use render::running::as_it_runs;
 pub use render::token_key::{TokenKeyAction, token_key_action};
 pub use spec::adoption::Adoption;
 pub use spec::config::{Config, CredentialFiles};
@@ -84,7 +87,7 @@ pub use state::departure::Departure;
 pub use state::inputs::configuration_file::other_trusted_roots;
 pub use state::inputs::election::election_wait;
 pub use state::inputs::healthy_peer::{healthy_peer, healthy_peer_or_self};
-pub use state::inputs::manifest::{Manifest, discard_command};
+pub use state::inputs::manifest::Manifest;
 pub use state::inputs::origin::{Origin, Pair};
 pub use state::inputs::versions::downgrade_blocks_start;
 pub use state::interrupted_join::{added, notes_before};

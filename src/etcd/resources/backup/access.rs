@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use host::proto::SaveAccessRequest;
+use host::{proto::SaveAccessRequest, rpc};
 use model::{Problem, Problems};
 use planner::name::{Name, NodeKey};
 use runtime::diagnostics::sentence;
@@ -18,8 +18,7 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &s
     let mut failure = None;
     for key in keys {
         let request = SaveAccessRequest { cluster_id: id.to_owned() };
-        let call = hosts
-            .call(key, "SaveAccess", |mut client| async move { client.save_access(request).await });
+        let call = hosts.call(key, "SaveAccess", rpc!(save_access, request));
         match timeout(TIMEOUT, call).await {
             Ok(Ok(saved)) if saved.schedules > 0 => return Problems::new(),
             // It has no schedule, or is not known to have one.

@@ -6,6 +6,7 @@ use host::{
     proto::{
         BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
     },
+    rpc,
 };
 use model::{Attr, Problems};
 use planner::{
@@ -160,8 +161,7 @@ pub(crate) async fn take_on_host(
     })?;
     let request =
         BackUpRequest { job: serde_json::to_string(&job).expect("a job serializes to JSON") };
-    let taking =
-        hosts.call(node, "BackUp", |mut client| async move { client.back_up(request).await });
+    let taking = hosts.call(node, "BackUp", rpc!(back_up, request));
     let progress = Progress::bytes(format!("saving a snapshot on node {node}"));
     let subject = (job.cluster.as_str(), None);
     let answer = progress.follow(&hosts.node(node).await?, subject, taking).await?;

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use host::proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest};
+use host::{
+    proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest},
+    rpc,
+};
 use model::{Path, Problems};
 use planner::{
     etcd_cluster::{Desired, KEY_MODE, Role, admitted, names, subject},
@@ -104,16 +107,13 @@ fn consumer(desired: &Desired) -> Consumer {
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
 pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
-    let answers =
-        ca.call_all(STANDBY_GRACE, |key| {
-            let request = EnterConsumerRequest {
-                ca_directory: desired.issuer.directory.clone(),
-                consumer: Some(consumer(desired)),
-            };
-            ca.call(key, "EnterConsumer", |mut client| async move {
-                client.enter_consumer(request).await
-            })
-        });
+    let answers = ca.call_all(STANDBY_GRACE, |key| {
+        let request = EnterConsumerRequest {
+            ca_directory: desired.issuer.directory.clone(),
+            consumer: Some(consumer(desired)),
+        };
+        ca.call(key, "EnterConsumer", rpc!(enter_consumer, request))
+    });
     let answers = answers.await;
     let mut diagnostics = Problems::new();
     if let Some((_, Err(error))) = answers.iter().max_by_key(|(_, answer)| answer.is_ok()) {
@@ -135,16 +135,13 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
 
 /// Removes the cluster from the CA's register. A failure is a warning.
 pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
-    let requests =
-        ca.keys().map(|key| {
-            let request = ForgetConsumerRequest {
-                ca_directory: desired.issuer.directory.clone(),
-                consumer: Some(consumer(desired)),
-            };
-            ca.call(key, "ForgetConsumer", |mut client| async move {
-                client.forget_consumer(request).await
-            })
-        });
+    let requests = ca.keys().map(|key| {
+        let request = ForgetConsumerRequest {
+            ca_directory: desired.issuer.directory.clone(),
+            consumer: Some(consumer(desired)),
+        };
+        ca.call(key, "ForgetConsumer", rpc!(forget_consumer, request))
+    });
     let answers = join_all(requests).await;
     let mut diagnostics = Problems::new();
     for error in answers.into_iter().filter_map(Result::err) {

@@ -1,6 +1,6 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
-use host::proto::ReadRulesRequest;
+use host::{proto::ReadRulesRequest, rpc};
 use model::{Problem, Problems};
 use planner::{
     backup::{RestoreConfig, access::Rules},
@@ -147,8 +147,7 @@ async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Problems) -
         data_path: view.observed.located(desired, key).paths(key).data,
         saved_path: names::restored_rules(&desired.name, key),
     };
-    let read =
-        hosts.call(key, "ReadRules", |mut client| async move { client.read_rules(request).await });
+    let read = hosts.call(key, "ReadRules", rpc!(read_rules, request));
     match read.await {
         Err(error) if !error.is_unreachable() && !hosts.context().is_preview(hosts.target(key)) => {
             let summary = format!(

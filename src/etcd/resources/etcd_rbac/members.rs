@@ -2,9 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use host::proto::{
-    CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
-    ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
+use host::{
+    proto::{
+        CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
+        ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
+    },
+    rpc,
 };
 use model::Problems;
 use planner::{
@@ -81,9 +84,7 @@ impl Members {
                 continue;
             };
             let request = ReadRbacRequest { etcd: Some(query) };
-            let call = self
-                .hosts
-                .call(key, "ReadRbac", |mut client| async move { client.read_rbac(request).await });
+            let call = self.hosts.call(key, "ReadRbac", rpc!(read_rbac, request));
             match call.await {
                 Ok(response) => return Ok((key, observed(response))),
                 Err(error) => failure = error,
@@ -138,9 +139,7 @@ impl Members {
             })?;
             password.clone_into(&mut request.password);
         }
-        let call = self
-            .hosts
-            .call(key, "ChangeRbac", |mut client| async move { client.change_rbac(request).await });
+        let call = self.hosts.call(key, "ChangeRbac", rpc!(change_rbac, request));
         call.await.map(drop)
     }
 }

@@ -10,6 +10,7 @@ use futures::future::join_all;
 use host::{
     Patience, Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
+    rpc,
 };
 use model::Problem;
 use planner::{
@@ -97,9 +98,7 @@ impl HostAccess {
         let call = async {
             let node = self.pool.reach(target, self.patience).await;
             let node = node.map_err(|error| connection_failure(&error, self.login_hint))?;
-            let response = node.call_within(self.timeout, "Observe", |mut client| async move {
-                client.observe(request).await
-            });
+            let response = node.call_within(self.timeout, "Observe", rpc!(observe, request));
             response.await.map_err(|error| error.to_string())
         };
         let result = tokio::time::timeout(self.timeout, call).await;

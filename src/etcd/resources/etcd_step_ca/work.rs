@@ -5,9 +5,12 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 use async_trait::async_trait;
 use formats::unit_state::ActiveState;
 use futures::future::join_all;
-use host::proto::{
-    EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
-    SealCaRequest, control_unit_request::Verb,
+use host::{
+    proto::{
+        EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
+        SealCaRequest, control_unit_request::Verb,
+    },
+    rpc,
 };
 use planner::{
     etcd_step_ca as planner_ca,
@@ -155,9 +158,7 @@ impl CaWork<'_> {
             unit: unit.to_owned(),
             ca_directory: planner_ca::directory(self.desired.instance.as_ref()),
         };
-        let retired = self
-            .hosts
-            .call(key, "RetireCa", |mut client| async move { client.retire_ca(request).await });
+        let retired = self.hosts.call(key, "RetireCa", rpc!(retire_ca, request));
         Ok(ensured(retired.await?.outcome()))
     }
 
@@ -182,16 +183,12 @@ impl CaWork<'_> {
     /// Copies the CA's keys from another node, or else from the backup, encrypted to the receiving
     /// helper.
     async fn copy(&self, key: &NodeKey, from: Option<&NodeKey>) -> Result<Ensure, HostError> {
-        let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
-            client.offer_key(OfferKeyRequest {}).await
-        });
+        let offered = self.hosts.call(key, "OfferKey", rpc!(offer_key, OfferKeyRequest {}));
         let directory = planner_ca::directory(self.desired.instance.as_ref());
         let recipient = offered.await?.recipient;
         let sealed = if let Some(from) = from {
             let request = SealCaRequest { ca_directory: directory.clone(), recipient };
-            let sealed = self
-                .hosts
-                .call(from, "SealCa", |mut client| async move { client.seal_ca(request).await });
+            let sealed = self.hosts.call(from, "SealCa", rpc!(seal_ca, request));
             sealed.await?.sealed
         } else {
             Box::pin(restore::seal(self.desired, self.job.config, recipient)).await?.into()
@@ -204,9 +201,7 @@ impl CaWork<'_> {
                 .unwrap_or_default(),
             sealed,
         };
-        let placed = self
-            .hosts
-            .call(key, "PlaceCa", |mut client| async move { client.place_ca(request).await });
+        let placed = self.hosts.call(key, "PlaceCa", rpc!(place_ca, request));
         Ok(ensured(placed.await?.outcome()))
     }
 
@@ -250,12 +245,7 @@ impl CaWork<'_> {
             import: origin::import(desired, self.job.config).filter(|_| !is_copy),
             signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
         };
-        let response =
-            self.hosts
-                .call(key, "InitialiseCa", |mut client| async move {
-                    client.initialise_ca(request).await
-                })
-                .await?;
+        let response = self.hosts.call(key, "InitialiseCa", rpc!(initialise_ca, request)).await?;
         Ok(ensured(response.outcome()))
     }
 

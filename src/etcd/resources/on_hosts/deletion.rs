@@ -1,7 +1,7 @@
 //! Deletion protection, and the removal of a resource from its hosts.
 
 use futures::future::join_all;
-use host::proto::RemoveRequest;
+use host::{proto::RemoveRequest, rpc};
 use model::{Attr, Path, Problem, Problems};
 use planner::{
     config::{common::Common, timeouts::Operation},
@@ -47,8 +47,7 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
             delete_data,
             now_ms: now_ms(),
         };
-        let removal =
-            hosts.call(key, "Remove", |mut client| async move { client.remove(request).await });
+        let removal = hosts.call(key, "Remove", rpc!(remove, request));
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Problems::new();

@@ -3,9 +3,12 @@
 
 use std::time::Duration;
 
-use host::proto::{
-    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
-    ObserveRequest, SignRequest, SignResponse,
+use host::{
+    proto::{
+        CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
+        ObserveRequest, SignRequest, SignResponse,
+    },
+    rpc,
 };
 use planner::{
     etcd_cluster::{CERTIFICATE_MODE, Subject},
@@ -128,9 +131,7 @@ pub(crate) async fn issue(
         ip_addresses: expected.ip_addresses.clone(),
     };
     let csr = hosts
-        .call(key, "CreateCertificateRequest", |mut client| async move {
-            client.create_certificate_request(request).await
-        })
+        .call(key, "CreateCertificateRequest", rpc!(create_certificate_request, request))
         .await?;
     let mut request = SignRequest {
         ca_directory: order.issuer.directory.clone(),
@@ -148,8 +149,7 @@ pub(crate) async fn issue(
     let name = &order.issuer.name;
     let signed = if let Some(provisioner) = &order.external_ca {
         request.external_ca = Some(provisioner.authorize(hosts, key, &request).await?);
-        let signed =
-            hosts.call(key, "Sign", |mut client| async move { client.sign(request).await });
+        let signed = hosts.call(key, "Sign", rpc!(sign, request));
         signed.await.map_err(|error| HostError::Ca {
             place: format!("CA {name}"),
             retry: hosts.retry(&error),
@@ -168,11 +168,8 @@ pub(crate) async fn issue(
         group: order.group.to_owned(),
         mode: CERTIFICATE_MODE,
     };
-    let installed = hosts
-        .call(key, "InstallCertificate", |mut client| async move {
-            client.install_certificate(request).await
-        })
-        .await?;
+    let installed =
+        hosts.call(key, "InstallCertificate", rpc!(install_certificate, request)).await?;
     Ok(ensured(installed.outcome()))
 }
 
@@ -188,7 +185,7 @@ pub(crate) async fn sign(
 ) -> Result<SignResponse, HostError> {
     let answers = ca.call_all(STANDBY_GRACE, |key| {
         let request = request.clone();
-        ca.call(key, "Sign", |mut client| async move { client.sign(request).await })
+        ca.call(key, "Sign", rpc!(sign, request))
     });
     let mut failed = None;
     for (key, answer) in answers.await {

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use host::proto::{
-    Absent, ControlUnitRequest, Directory, EnsureRequest, File, Item, Link, Outcome, Owned, Reload,
-    Revocations, TimerHelper, User, control_unit_request::Verb, item,
+use host::{
+    proto::{
+        Absent, ControlUnitRequest, Directory, EnsureRequest, File, Item, Link, Outcome, Owned,
+        Reload, Revocations, TimerHelper, User, control_unit_request::Verb, item,
+    },
+    rpc,
 };
 use planner::name::NodeKey;
 use runtime::{diagnostics::HostError, executor::Ensure};
@@ -115,8 +118,7 @@ pub(crate) async fn ensure(
     key: &NodeKey,
     request: EnsureRequest,
 ) -> Result<Ensure, HostError> {
-    let response =
-        hosts.call(key, "Ensure", |mut client| async move { client.ensure(request).await }).await?;
+    let response = hosts.call(key, "Ensure", rpc!(ensure, request)).await?;
     Ok(combine(&response.outcomes))
 }
 
@@ -161,8 +163,6 @@ pub(crate) async fn control_unit(
     key: &NodeKey,
     request: ControlUnitRequest,
 ) -> Result<Ensure, HostError> {
-    let response = hosts
-        .call(key, "ControlUnit", |mut client| async move { client.control_unit(request).await })
-        .await?;
+    let response = hosts.call(key, "ControlUnit", rpc!(control_unit, request)).await?;
     Ok(ensured(response.outcome()))
 }

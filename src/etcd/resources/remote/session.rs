@@ -4,7 +4,10 @@ mod locking;
 mod renewal;
 
 use futures::future::join_all;
-use host::proto::{ClearJournalRequest, JournalEntry, RemoveRequest, WriteJournalRequest};
+use host::{
+    proto::{ClearJournalRequest, JournalEntry, RemoveRequest, WriteJournalRequest},
+    rpc,
+};
 use planner::{name::NodeKey, observation::facts::Fact};
 use runtime::session::new_id;
 use runtime::{diagnostics::HostError, executor::Ensure};
@@ -71,9 +74,7 @@ async fn write(
             state_name: hosts.context().state_name.clone(),
         };
         let request = WriteJournalRequest { entry: Some(entry) };
-        let written = hosts.call(key, "WriteJournal", |mut client| async move {
-            client.write_journal(request).await
-        });
+        let written = hosts.call(key, "WriteJournal", rpc!(write_journal, request));
         written.await.map(|_| ())
     });
     join_all(writes).await
@@ -102,8 +103,7 @@ pub(crate) async fn clear(
     id: &str,
 ) -> Result<Ensure, HostError> {
     let request = ClearJournalRequest { owner: owner.to_owned(), id: id.to_owned() };
-    let cleared = hosts
-        .call(key, "ClearJournal", |mut client| async move { client.clear_journal(request).await });
+    let cleared = hosts.call(key, "ClearJournal", rpc!(clear_journal, request));
     Ok(ensured(cleared.await?.outcome()))
 }
 
@@ -154,7 +154,7 @@ pub(crate) async fn settle_id(
             delete_data: false,
             now_ms: host.now_ms,
         };
-        hosts.call(key, "Remove", |mut client| async move { client.remove(request).await }).await?;
+        hosts.call(key, "Remove", rpc!(remove, request)).await?;
     }
     Ok(unfinished_id.unwrap_or_else(new_id))
 }

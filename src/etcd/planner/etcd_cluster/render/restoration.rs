@@ -8,7 +8,7 @@ use crate::{
         rendered_file::{RenderedFile, sha256},
     },
     name::NodeKey,
-    observation::{facts::UnitFact, observed::Observed},
+    observation::observed::Observed,
 };
 
 /// More revisions than any cluster reaches. Prevents a host's false report from overflowing the
@@ -93,14 +93,6 @@ pub fn shutdown<'a>(
     // stopping too.
     let (leaders, followers) = all.iter().copied().partition(|key| observed.leads(key));
     [(Shutdown::Disable, all), (Shutdown::Stop, followers), (Shutdown::Stop, leaders)]
-}
-
-/// Whether a node of a new cluster must be stopped before its data is restored. If an interrupted
-/// restore has left only the WAL, and the host has rebooted, systemd keeps retrying the unit.
-pub fn is_up_without_data(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let unit = names::unit(&desired.name, key);
-    let fact = observed.host(key).and_then(|host| host.units.get(&unit));
-    fact.is_some_and(UnitFact::needs_stop) && !observed.has_data(desired, key)
 }
 
 /// The amount that all members add to the backup's revision. Clients must get a higher revision

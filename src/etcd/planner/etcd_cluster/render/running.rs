@@ -77,7 +77,7 @@ pub(crate) fn has_arrived(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// The members that may be why there is no quorum: their peers expect them at a new address, but
 /// they have not been restarted with it.
-pub fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+pub(crate) fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let desired = state.desired;
     if state.members().is_some() {
         return Vec::new();

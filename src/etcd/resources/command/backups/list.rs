@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures::{StreamExt as _, stream};
-use host::proto::ListBackupsRequest;
+use host::{proto::ListBackupsRequest, rpc};
 use planner::{
     backup::folder,
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
@@ -86,9 +86,7 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
         limit,
     };
     let hosts = place.host.map_or(place.schedule.hosts.as_slice(), std::slice::from_ref);
-    let listed = call_any(access, hosts, CALL, None, |mut client| async move {
-        client.list_backups(request.clone()).await
-    });
+    let listed = call_any(access, hosts, CALL, None, rpc!(list_backups, request.clone()));
     let mut listing = BackupListing {
         cluster: place.schedule.cluster(),
         location: Some(place.location),

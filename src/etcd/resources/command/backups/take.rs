@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
-use host::proto::RunBackupScheduleRequest;
+use host::{proto::RunBackupScheduleRequest, rpc};
 use planner::{etcd_status::BackupRun, lifecycle::on_hosts::OnHosts as _};
 use runtime::progress::Progress;
 
@@ -51,9 +51,13 @@ async fn take(access: &HostAccess, schedule: &Schedule) -> BackupRun {
     let cluster = schedule.cluster();
     let progress = Progress::bytes(format!("backing up {cluster}"));
     let followed = Some((&progress, cluster.as_str()));
-    let taken = call_any(access, &schedule.hosts, CALL, followed, |mut client| async move {
-        client.run_backup_schedule(request.clone()).await
-    });
+    let taken = call_any(
+        access,
+        &schedule.hosts,
+        CALL,
+        followed,
+        rpc!(run_backup_schedule, request.clone()),
+    );
     let mut run = BackupRun {
         cluster: schedule.cluster(),
         schedule: Some(request.schedule.clone()),

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use host::{
     SshTarget,
     proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
+    rpc,
 };
 use model::{Problem, Problems};
 use planner::config::{node::NodeConfig, nodes::NODES, timeouts::Operation};
@@ -90,9 +91,7 @@ async fn check(context: &Context, target: &SshTarget, is_booting: bool) -> Optio
         units: vec![LAST_STAGE.to_owned()],
         ..ObserveRequest::default()
     };
-    let call = node.call_within(OBSERVE_TIMEOUT, "Observe", |mut client| async move {
-        client.observe(request).await
-    });
+    let call = node.call_within(OBSERVE_TIMEOUT, "Observe", rpc!(observe, request));
     match call.await {
         Ok(facts) => obstacle(&facts, is_booting).map(str::to_owned),
         Err(error) => (is_booting || error.is_lost()).then(|| error.to_string()),

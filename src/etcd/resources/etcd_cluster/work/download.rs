@@ -1,7 +1,10 @@
 //! Lets a host download the backup and its deltas, so that they do not pass through the controller.
 
 use futures::future::try_join_all;
-use host::proto::{DownloadSnapshotRequest, StageHeader, StageSnapshotResponse, failure::Kind};
+use host::{
+    proto::{DownloadSnapshotRequest, StageHeader, StageSnapshotResponse, failure::Kind},
+    rpc,
+};
 use planner::name::NodeKey;
 use runtime::{diagnostics::HostError, progress::Progress};
 
@@ -14,7 +17,7 @@ const MAX_DELTAS: usize = 1500;
 impl ClusterWork<'_> {
     /// What a host needs to download an object. Returns `None` if it must be streamed.
     async fn link(&self, backup: &Backup) -> Result<Option<DownloadSnapshotRequest>, HostError> {
-        let streams = self.config.restore.member(|restore| &restore.stream_through_controller);
+        let streams = self.job.config.restore.member(|restore| &restore.stream_through_controller);
         if streams.is_true() {
             return Ok(None);
         }
@@ -38,9 +41,7 @@ impl ClusterWork<'_> {
         };
         let path = header.path.clone();
         request.header = Some(header);
-        let staged = self.hosts.call(key, "DownloadSnapshot", |mut client| async move {
-            client.download_snapshot(request).await
-        });
+        let staged = self.hosts.call(key, "DownloadSnapshot", rpc!(download_snapshot, request));
         let progress = Progress::bytes(format!("downloading the backup on node {key}"));
         let node = self.hosts.node(key).await?;
         unless_download_failed(progress.follow(&node, (&path, Some(backup.size())), staged).await)

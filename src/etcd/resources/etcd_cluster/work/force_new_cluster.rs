@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note},
-    host::item::Item,
     name::NodeKey,
 };
 use runtime::{
@@ -39,16 +38,7 @@ impl ClusterWork<'_> {
     }
 
     async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
-        let configuration = self.desired.configuration_path(key);
-        let mut items =
-            cluster::written(&self.current_configuration(key), key, InitialState::Existing);
-        for item in &mut items {
-            if let Item::File(file) = item
-                && file.path == configuration
-            {
-                file.content.push_str(cluster::FORGETS_OTHERS);
-            }
-        }
+        let items = cluster::written_forced(&self.current_configuration(key), key);
         self.ensure(key, items.clone()).await?;
         self.restart_until_healthy(key).await?;
         // The file is rewritten next, which would hide an edit that the member has loaded in the

@@ -1,6 +1,9 @@
 //! Maintenance of running members' data.
 
-use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::Work};
+use host::{
+    proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::Work},
+    rpc,
+};
 use planner::name::NodeKey;
 use runtime::{diagnostics::HostError, executor::Ensure};
 
@@ -23,10 +26,7 @@ impl ClusterWork<'_> {
             work: work.into(),
             version: version.to_owned(),
         };
-        let response = self
-            .hosts
-            .call(key, "Maintain", |mut client| async move { client.maintain(request).await })
-            .await?;
+        let response = self.hosts.call(key, "Maintain", rpc!(maintain, request)).await?;
         Ok(ensured(response.outcome()))
     }
 
@@ -35,10 +35,7 @@ impl ClusterWork<'_> {
         let request = CompactRequest {
             etcd: Some(EtcdQuery { timeout_ms: LIMIT_MS, ..observe::member(self.desired, key) }),
         };
-        let response = self
-            .hosts
-            .call(key, "Compact", |mut client| async move { client.compact(request).await })
-            .await?;
+        let response = self.hosts.call(key, "Compact", rpc!(compact, request)).await?;
         Ok(ensured(response.outcome()))
     }
 

@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use formats::unit_state::ActiveState;
 use futures::future::join_all;
-use host::proto::{
-    AddLearnerRequest, ControlUnitRequest, EtcdQuery, MemberRequest, ObserveRequest,
-    SetDataAsideRequest, UnitFact, control_unit_request::Verb, failure::Kind,
-    maintain_request::Work,
+use host::{
+    proto::{
+        AddLearnerRequest, ControlUnitRequest, EtcdQuery, MemberRequest, ObserveRequest,
+        SetDataAsideRequest, UnitFact, control_unit_request::Verb, failure::Kind,
+        maintain_request::Work,
+    },
+    rpc,
 };
 use planner::{
     etcd_cluster as cluster,
@@ -211,36 +214,11 @@ impl ClusterWork<'_> {
             "" => String::new(),
             reason => format!(". etcd logged:{}", host::indented(reason)),
         };
-        let mut hint = requests::journal(&unit, &self.hosts.target(key).host);
-        if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
-            hint.push_str(
-                " An apply does not repair a member that is being removed. If the quorum needs \
-                 it, revert nodes and apply first.",
-            );
-        }
-        for key in cluster::halfway_moved(&self.state()) {
-            hint = format!(
-                "{hint} The member of {} still runs at its previous address, and an apply \
-                 restarts no member without quorum. First bring back any other member that is \
-                 down. If there is still no quorum, run `systemctl stop {}` on its host and apply \
-                 again, which starts it at the new address.",
-                self.desired.label(key),
-                names::unit(&self.desired.name, key)
-            );
-        }
-        if !held(&self.notes).is_bootstrapped() {
-            // etcd creates its WAL before it has parsed all options, and writes the member list to
-            // it later.
-            let command = self.discard_command(key);
-            hint = format!(
-                "{hint} If an earlier start of this new cluster failed, its data has no member \
-                 list. On each host, stop the unit and move the data aside (on this host: \
-                 `{command}`), then apply again."
-            );
-        }
+        let mut hints = vec![requests::journal(&unit, &self.hosts.target(key).host)];
+        hints.extend(cluster::start_hints(&self.state(), key, held(&self.notes).is_bootstrapped()));
         HostError::refused(
             format!("{lacks} {} s after the start{log_excerpt}", HEALTH_TIMEOUT.as_secs()),
-            hint,
+            hints.join(" "),
         )
     }
 
@@ -261,16 +239,12 @@ impl ClusterWork<'_> {
         })
     }
 
-    fn discard_command(&self, key: &NodeKey) -> String {
-        cluster::discard_command(&self.desired.name, key, &self.current_configuration(key).disks)
-    }
-
     /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
     fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let command = self.discard_command(key);
+        let command = cluster::discard_data(&self.state(), key);
         let host = &self.hosts.target(key).host;
         HostError::refused(
             error.line(),
@@ -313,24 +287,6 @@ impl ClusterWork<'_> {
         Ok(via?.clone())
     }
 
-    pub(super) async fn move_leader(
-        &self,
-        from: &NodeKey,
-        to: &NodeKey,
-    ) -> Result<Ensure, HostError> {
-        let member_id = held(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
-        let request = MemberRequest {
-            etcd: Some(observe::member(self.desired, from)),
-            member_id,
-            peer_urls: Vec::new(),
-        };
-        let response = self
-            .hosts
-            .call(from, "MoveLeader", |mut client| async move { client.move_leader(request).await })
-            .await?;
-        Ok(ensured(response.outcome()))
-    }
-
     pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         self.move_aside(key).await.map(|_| Ensure::Updated)
     }
@@ -347,44 +303,12 @@ impl ClusterWork<'_> {
                 unit: names::unit(&self.desired.name, key),
                 now_ms,
             };
-            let response = self
-                .hosts
-                .call(key, "SetDataAside", |mut client| async move {
-                    client.set_data_aside(request).await
-                })
-                .await?;
+            let response =
+                self.hosts.call(key, "SetDataAside", rpc!(set_data_aside, request)).await?;
             tracing::info!("moved the data of node {key} to {}", response.moved_to);
             moved_to.insert(0, response.moved_to);
         }
         Ok(moved_to)
-    }
-
-    pub(super) async fn remove_member(
-        &self,
-        key: &NodeKey,
-        member_id: u64,
-    ) -> Result<Ensure, HostError> {
-        self.remove_through(self.membership_route(key)?, member_id).await
-    }
-
-    /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an
-    /// election.
-    pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
-        let via = self.healthy_peer(key)?;
-        let (successor, leader) = {
-            let last = held(&self.last);
-            let observed = last.member(&via);
-            observed.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
-        };
-        // A node that has moved twice has two departing members, and only the leader accepts the
-        // request.
-        let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
-        let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
-        for former in leaders {
-            let query = observe::remote_member(self.desired, &via, former.client_url.clone());
-            self.hand_over((via.clone(), query), successor).await;
-        }
-        self.remove_member(key, member_id).await
     }
 
     /// Updates a member's peer URL.
@@ -400,12 +324,7 @@ impl ClusterWork<'_> {
             member_id,
             peer_urls: vec![peer_url.to_owned()],
         };
-        let response =
-            self.hosts
-                .call(&via, "UpdateMember", |mut client| async move {
-                    client.update_member(request).await
-                })
-                .await?;
+        let response = self.hosts.call(&via, "UpdateMember", rpc!(update_member, request)).await?;
         Ok(ensured(response.outcome()))
     }
 
@@ -425,40 +344,34 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let (via, query) = self.membership_route(key)?;
+        let (via, etcd) = self.query(self.route(key)?);
         let request = AddLearnerRequest {
-            etcd: Some(query),
+            etcd,
             peer_urls: vec![self.desired.peer_url(&self.desired.nodes[key])],
         };
-        self.hosts
-            .call(&via, "AddLearner", |mut client| async move { client.add_learner(request).await })
-            .await
-            .map_err(|error| {
-                if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent
-                {
-                    return error;
-                }
-                HostError::refused(
-                    format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
-                    "etcd adds a member only if the running members form a quorum of the enlarged \
+        self.hosts.call(&via, "AddLearner", rpc!(add_learner, request)).await.map_err(|error| {
+            if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent {
+                return error;
+            }
+            HostError::refused(
+                format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
+                "etcd adds a member only if the running members form a quorum of the enlarged \
                      cluster. Recover or replace the other members first.",
-                )
-            })?;
+            )
+        })?;
         Ok(Ensure::Added)
     }
 
     pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
-        let (via, query) = self.membership_route(key)?;
+        let (via, etcd) = self.query(self.route(key)?);
         let (has_data, runs) = self.learner(key).await?;
         if !has_data {
             let lacks = format!("{} has no data yet", self.desired.label(key));
             return Err(self.not_healthy_error(key, lacks).await);
         }
         self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
-        let request = MemberRequest { etcd: Some(query), member_id, peer_urls: Vec::new() };
-        let call = self.hosts.call(&via, "PromoteLearner", |mut client| async move {
-            client.promote_learner(request).await
-        });
+        let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
+        let call = self.hosts.call(&via, "PromoteLearner", rpc!(promote_learner, request));
         let Err(error) = call.await else {
             *held(&self.waiting) = None;
             return Ok(Ensure::Updated);

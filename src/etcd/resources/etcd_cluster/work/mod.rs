@@ -5,8 +5,8 @@ mod force_new_cluster;
 mod install;
 mod maintenance;
 mod members;
-mod migration;
 mod reconnect;
+mod removal;
 mod replay;
 mod restore;
 mod rollout;
@@ -28,8 +28,8 @@ use async_trait::async_trait;
 use host::proto::{EnsureRequest, maintain_request::Work as Care};
 use planner::{
     etcd_cluster::{
-        ClusterState, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step,
-        may_hold_data, names, transient_fault,
+        ClusterState, Desired, Handover, InitialState, Note, Notes, Observed, Removal, Route, Run,
+        Step, may_hold_data, names, transient_fault,
     },
     host::item::Item,
     name::NodeKey,
@@ -48,7 +48,7 @@ use step_log::StepLog;
 use crate::{
     etcd_cluster::{EtcdCluster, ca_firewalls, observe},
     on_hosts::{Job, OBSERVE_TIMEOUT},
-    remote::{facts::Facts, hosts::Hosts, requests, session},
+    remote::{facts::Facts, hosts::Hosts, requests},
 };
 
 /// The wait for members to become healthy.
@@ -68,8 +68,6 @@ impl Waiting {
 /// A cluster change in progress.
 struct ClusterWork<'a> {
     job: &'a Job<'a, EtcdCluster>,
-    /// Includes the write-only values that decrypt a backup.
-    config: &'a Config,
     hosts: &'a Hosts,
     desired: &'a Desired,
     /// The certificates that were known to be revoked when the change began.
@@ -106,7 +104,6 @@ impl<'a> ClusterWork<'a> {
     ) -> Self {
         let work = Self {
             job,
-            config: job.config,
             hosts: &job.target.hosts,
             desired,
             revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
@@ -305,7 +302,10 @@ impl ClusterWork<'_> {
             Step::FinishBootstrap { node } => {
                 self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped).await
             }
-            Step::MoveLeader { node, to } => self.move_leader(node, to).await,
+            Step::MoveLeader { node, to } => {
+                let successor = held(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
+                self.move_leader(Route::Own(node.clone()), successor).await
+            }
             Step::UpdateMember { node, member_id, peer_url } => {
                 self.update_member(node, listed(*member_id)?, peer_url).await
             }
@@ -316,20 +316,23 @@ impl ClusterWork<'_> {
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
             Step::RemoveMember { node, member_id, why: Removal::Withdrawn } => {
-                self.withdraw(node, *member_id).await
+                self.hand_over(*member_id, |last| Handover::to_old(last, node)).await
             }
-            Step::RemoveOldMember { member_id, .. } => self.remove_old_member(*member_id).await,
+            Step::RemoveOldMember { member_id: id, .. } => {
+                self.hand_over(*id, |last| Handover::from_old(self.desired, last, *id)).await
+            }
             Step::RemoveMember { node, member_id, .. } => {
-                self.remove_member(node, *member_id).await
+                self.remove(self.route(node)?, *member_id).await
             }
-            Step::RetireMember { node, member_id, .. } => self.retire(node, *member_id).await,
+            Step::RetireMember { node, member_id: id, .. } => {
+                self.hand_over(*id, |last| Handover::from_former(self.desired, last, node, *id))
+                    .await
+            }
             Step::AddLearner { node } => self.add_learner(node).await,
             Step::PromoteLearner { node, member_id } => {
                 self.promote(node, listed(*member_id)?).await
             }
-            Step::ClaimCreation { node } => {
-                session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
-            }
+            Step::ClaimCreation { node } => self.job.claim(node).await,
         }
     }
 }

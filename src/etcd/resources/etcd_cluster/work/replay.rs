@@ -3,7 +3,8 @@
 use futures::future::try_join_all;
 use host::proto::{DownloadSnapshotRequest, ReplayDeltasResponse, ReplayHeader, StageHeader};
 use planner::{
-    etcd_cluster::{self as cluster, Restoration, names},
+    etcd_cluster as cluster,
+    etcd_cluster::{NodeRestore, Restoration, names},
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, progress::Progress};
@@ -18,7 +19,7 @@ impl ClusterWork<'_> {
     /// Fails unless all hosts arrive at the same database, and it fits in the quota.
     pub(super) async fn replay(
         &self,
-        nodes: &[NodeKey],
+        parts: &[NodeRestore<'_>],
         downloaded: &[bool],
         backup: &Backup,
         rules: &str,
@@ -27,7 +28,8 @@ impl ClusterWork<'_> {
             return Ok(());
         }
         let links = &self.delta_links(&backup.replay.deltas).await?;
-        let replays = nodes.iter().zip(downloaded).map(|(key, reaches_bucket)| async move {
+        let replays = parts.iter().zip(downloaded).map(|(part, reaches_bucket)| async move {
+            let key = part.key;
             if *reaches_bucket && !links.is_empty() {
                 if let Some(replayed) =
                     unless_download_failed(self.replay_on(key, backup, links).await)?
@@ -35,7 +37,8 @@ impl ClusterWork<'_> {
                     return Ok(replayed);
                 }
                 // The failed replay has discarded the snapshot.
-                Box::pin(self.stage(key, backup, rules, true)).await?;
+                Box::pin(self.stage(NodeRestore { inspects: true, ..*part }, backup, rules))
+                    .await?;
             }
             self.replay_on(key, backup, &[]).await
         });
@@ -54,7 +57,7 @@ impl ClusterWork<'_> {
         } else {
             return Ok(());
         };
-        Err(self.discard(nodes, backup, error).await)
+        Err(self.discard(parts, backup, error).await)
     }
 
     async fn replay_on(

@@ -1,12 +1,18 @@
 //! Restores the members' data from a backup.
 
 use futures::future::{join_all, try_join_all};
-use host::proto::{
-    ControlUnitRequest, RestoreDataRequest, StageHeader, StageSnapshotResponse,
-    control_unit_request::Verb,
+use host::{
+    proto::{
+        ControlUnitRequest, RestoreDataRequest, StageHeader, StageSnapshotResponse,
+        control_unit_request::Verb,
+    },
+    rpc,
 };
 use planner::{
-    etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Shutdown, names},
+    etcd_cluster as cluster,
+    etcd_cluster::{
+        Build, InitialState, NodeRestore, Note, Restoration, Restored, Shutdown, names,
+    },
     host::item::Item,
     name::NodeKey,
 };
@@ -33,7 +39,7 @@ impl ClusterWork<'_> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
         let lineage = cluster::lineage(self.desired, &held(&self.last));
         let subject = restore::Subject { name: &self.desired.name, lineage };
-        let backup = restore::find(&self.config.restore.or_default(), subject, &from).await;
+        let backup = restore::find(&self.job.config.restore.or_default(), subject, &from).await;
         let backup = backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),
@@ -46,21 +52,13 @@ impl ClusterWork<'_> {
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
-        let prepared: Vec<&NodeKey> =
-            nodes.iter().filter(|key| stops && self.can_prepare(key)).collect();
-        // Building the data verifies the checksum on each host, so one host can inspect the
-        // database for all. So does every host that builds its data only after the stop.
-        let inspects = |key| {
-            nodes.first() == Some(key)
-                || backup.sha256().is_empty()
-                || (stops && !prepared.contains(&key))
-        };
-        let staging = nodes.iter().map(|key| self.stage(key, &backup, &rules, inspects(key)));
+        let parts = NodeRestore::all(&self.state(), nodes, stops, !backup.sha256().is_empty());
+        let staging = parts.iter().map(|part| self.stage(*part, &backup, &rules));
         let downloaded = match try_join_all(staging).await {
             Ok(downloaded) => downloaded,
-            Err(error) => return Err(self.discard(nodes, &backup, error).await),
+            Err(error) => return Err(self.discard(&parts, &backup, error).await),
         };
-        Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
+        Box::pin(self.replay(&parts, &downloaded, &backup, &rules)).await?;
         let prepare = async |key| {
             let request =
                 RestoreDataRequest { prepares: true, ..self.data_request(key, &in_progress) };
@@ -70,7 +68,8 @@ impl ClusterWork<'_> {
             self.ensure(key, vec![snapshot]).await
         };
         tracing::info!("received {} on every host", backup.name);
-        try_join_all(prepared.iter().copied().map(prepare)).await?;
+        let early = parts.iter().filter(|part| part.build == Build::BeforeShutdown);
+        try_join_all(early.map(|part| prepare(part.key)).collect::<Vec<_>>()).await?;
         if stops {
             tracing::info!("stopping all members to replace their data");
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
@@ -83,12 +82,7 @@ impl ClusterWork<'_> {
                 self.control_all(&nodes, verb).await?;
             }
         }
-        try_join_all(
-            nodes
-                .iter()
-                .map(|key| self.replace_data(key, &in_progress, stops, prepared.contains(&key))),
-        )
-        .await?;
+        try_join_all(parts.iter().map(|part| self.replace_data(*part, &in_progress))).await?;
         Ok(Ensure::Updated)
     }
 
@@ -96,7 +90,7 @@ impl ClusterWork<'_> {
     /// ledgers, and are deleted by the next restore or with the cluster.
     pub(super) async fn discard(
         &self,
-        nodes: &[NodeKey],
+        parts: &[NodeRestore<'_>],
         backup: &Backup,
         error: HostError,
     ) -> HostError {
@@ -104,19 +98,12 @@ impl ClusterWork<'_> {
             let snapshot = Restoration::new(self.desired, key, &backup.name).snapshot;
             self.ensure(key, without_snapshot(snapshot))
         };
-        let reachable =
-            nodes.iter().filter(|key| !error.is_unreachable() || error.key() != Some(key));
+        let nodes = parts.iter().map(|part| part.key);
+        let reachable = nodes.filter(|key| !error.is_unreachable() || error.key() != Some(key));
         for failure in join_all(reachable.map(discard)).await.into_iter().filter_map(Result::err) {
             tracing::warn!(error = failure.line(), "a snapshot was not deleted");
         }
         error
-    }
-
-    /// Whether the member's directories exist, and the user of the restored member can write to
-    /// them.
-    fn can_prepare(&self, key: &NodeKey) -> bool {
-        let has_data = held(&self.last).has_data(self.desired, key);
-        has_data && !self.gets_another_user(key)
     }
 
     fn data_request(&self, key: &NodeKey, in_progress: &Restored) -> RestoreDataRequest {
@@ -145,14 +132,8 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         request: RestoreDataRequest,
     ) -> Result<(), HostError> {
-        let restored = self.hosts.call(key, "RestoreData", |mut client| async move {
-            client.restore_data(request).await
-        });
+        let restored = self.hosts.call(key, "RestoreData", rpc!(restore_data, request));
         restored.await.map(|_| ())
-    }
-
-    fn gets_another_user(&self, key: &NodeKey) -> bool {
-        self.current_configuration(key).user != self.desired.user
     }
 
     async fn control_all(&self, nodes: &[&NodeKey], verb: Verb) -> Result<(), HostError> {
@@ -180,16 +161,14 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// Returns whether the host has downloaded the snapshot by itself. With `inspects`, etcdutl
-    /// also reads the whole database there.
+    /// Returns whether the host has downloaded the snapshot by itself.
     pub(super) async fn stage(
         &self,
-        key: &NodeKey,
+        NodeRestore { key, inspects, changes_user, .. }: NodeRestore<'_>,
         backup: &Backup,
         rules: &str,
-        inspects: bool,
     ) -> Result<bool, HostError> {
-        if self.gets_another_user(key) {
+        if changes_user {
             self.ensure(key, vec![cluster::user(self.desired)]).await?;
         }
         let restoration = Restoration::new(self.desired, key, &backup.name);
@@ -224,7 +203,6 @@ impl ClusterWork<'_> {
         backup: &Backup,
         header: StageHeader,
     ) -> Result<StageSnapshotResponse, HostError> {
-        let refused = |why: String, hint: String| HostError::refused(why, hint);
         let (snapshot, feeding) = backup.read().await?;
         let node = self.hosts.node(key).await?;
         let progress = Progress::bytes(format!("sending the backup to node {key}"));
@@ -234,10 +212,8 @@ impl ClusterWork<'_> {
             // The key has decrypted the start of the backup, so the rest is damaged or missing.
             let hint = "Nothing was changed. Choose another backup, or apply again if the \
                         download was interrupted.";
-            return Err(refused(
-                format!("backup {} cannot be read: {why}", backup.name),
-                hint.to_owned(),
-            ));
+            let why = format!("backup {} cannot be read: {why}", backup.name);
+            return Err(HostError::refused(why, hint));
         }
         staged.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
     }
@@ -247,29 +223,27 @@ impl ClusterWork<'_> {
     /// missing data is detected.
     async fn replace_data(
         &self,
-        key: &NodeKey,
+        NodeRestore { key, build, changes_user, .. }: NodeRestore<'_>,
         in_progress: &Restored,
-        replaces: bool,
-        is_prepared: bool,
     ) -> Result<(), HostError> {
+        let replaces = matches!(build, Build::BeforeShutdown | Build::AfterShutdown);
         let located = held(&self.last).located(self.desired, key);
         let mut request = self.data_request(key, in_progress);
         if replaces {
             // The member may have been a learner, and is a voter from now on.
             self.ensure(key, cluster::before_promotion(self.desired, key)).await?;
             let moved_to = self.move_aside(key).await?;
-            if is_prepared {
+            if build == Build::BeforeShutdown {
                 request.prepared_in = moved_to;
             }
             // A member left with `force-new-cluster` after a failed start would drop the others.
             self.write(key, InitialState::Existing, Note::Nothing).await?;
-            if self.gets_another_user(key) {
+            if changes_user {
                 self.change_user(key).await?;
             }
             self.ensure(key, cluster::data(&located, key)).await?;
         } else {
-            let is_up = cluster::is_up_without_data(self.desired, &held(&self.last), key);
-            if is_up {
+            if build == Build::NewAfterStop {
                 self.control_all(&[key], Verb::Stop).await?;
             }
             self.mark(key, in_progress, true).await?;

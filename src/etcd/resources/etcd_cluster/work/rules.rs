@@ -1,10 +1,10 @@
-//! Chooses the users and roles that a restore puts into its snapshot (ADR 35).
+//! Reads the users and roles that a restore puts into its snapshot (ADR 35).
 
 use futures::future::try_join_all;
-use host::proto::ReadRulesRequest;
+use host::{proto::ReadRulesRequest, rpc};
 use planner::{
     backup::access::Rules,
-    etcd_cluster::{backup_in_progress, kept_rules, names},
+    etcd_cluster::{backup_in_progress, kept_rules, names, restored_rules},
     name::NodeKey,
 };
 use runtime::diagnostics::HostError;
@@ -31,35 +31,18 @@ impl ClusterWork<'_> {
                 },
                 saved_path: names::restored_rules(&self.desired.name, key),
             };
-            self.hosts.call(key, "ReadRules", |mut client| async move {
-                client.read_rules(request).await
-            })
+            self.hosts.call(key, "ReadRules", rpc!(read_rules, request))
         });
-        let found = try_join_all(reads.collect::<Vec<_>>())
-            .await?
-            .into_iter()
-            .flat_map(|response| response.rules);
-        let saved =
-            backup.saved.rules.as_ref().filter(|_| !is_resumed && self.desired.keeps_rules());
-        let rules = found
-            .filter_map(|text| Rules::parse(&text))
-            .max_by_key(|rules| rules.revision)
-            .or_else(|| Some(saved?.0.clone()));
-        if rules.is_none()
-            && !is_resumed
-            && self.desired.keeps_rules()
-            && let Some(why) = &backup.saved.error
-            && !are_lost_rules_announced(self.hosts.context(), &self.desired.name)
-        {
-            return Err(HostError::refused(
-                format!(
-                    "the record {why}, so the restore would bring back the users and roles of the \
-                     snapshot, which the plan did not announce"
-                ),
-                "No data was replaced. Make the record readable, or plan again to accept that.",
-            ));
-        }
-        let rules = rules.map(|rules| rules.to_json());
+        let responses = try_join_all(reads.collect::<Vec<_>>()).await?;
+        let found =
+            responses.iter().flat_map(|read| &read.rules).filter_map(|text| Rules::parse(text));
+        let is_announced = are_lost_rules_announced(self.hosts.context(), &self.desired.name);
+        let saved = match (&backup.saved.rules, &backup.saved.error) {
+            _ if is_resumed || !self.desired.keeps_rules() => Ok(None),
+            (None, Some(why)) if !is_announced => Err(why.as_str()),
+            (rules, _) => Ok(rules.clone().map(|(rules, _)| rules)),
+        };
+        let rules = restored_rules(found, saved)?.map(|rules| rules.to_json());
         try_join_all(
             nodes
                 .iter()

@@ -65,8 +65,8 @@ impl ClusterWork<'_> {
         let order = Order {
             external_ca: Provisioner::of(
                 &self.desired.issuer,
-                &self.config.issuer,
-                &self.config.issuer_password,
+                &self.job.config.issuer,
+                &self.job.config.issuer_password,
             )?,
             ..order(&desired, key, role, &sources)
         };

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures::future::join_all;
-use host::proto::{
-    CertificateQuery, CopiedFile, ObserveRequest, RetireJobRequest, TakeOverRequest,
+use host::{
+    proto::{CertificateQuery, CopiedFile, ObserveRequest, RetireJobRequest, TakeOverRequest},
+    rpc,
 };
 use planner::{
     etcd_cluster as cluster,
@@ -108,9 +109,7 @@ impl ClusterWork<'_> {
 
     pub(super) async fn retire_job(&self, key: &NodeKey, job: &str) -> Result<Ensure, HostError> {
         let request = RetireJobRequest { owner: self.owner(), job: job.to_owned() };
-        let retired = self
-            .hosts
-            .call(key, "RetireJob", |mut client| async move { client.retire_job(request).await });
+        let retired = self.hosts.call(key, "RetireJob", rpc!(retire_job, request));
         Ok(ensured(retired.await?.outcome()))
     }
 
@@ -176,10 +175,7 @@ impl ClusterWork<'_> {
             stops,
             limits_drain: cluster::limits_drain(&held(&self.last), key),
         };
-        let response = self
-            .hosts
-            .call(key, "TakeOver", |mut client| async move { client.take_over(request).await })
-            .await?;
+        let response = self.hosts.call(key, "TakeOver", rpc!(take_over, request)).await?;
         Ok(ensured(response.outcome()))
     }
 }

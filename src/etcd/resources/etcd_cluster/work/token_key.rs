@@ -1,6 +1,9 @@
 //! Gives a host the cluster's token key, which the provider sees only encrypted.
 
-use host::proto::{Item, OfferKeyRequest, SealTokenKeyRequest, TokenKey, item};
+use host::{
+    proto::{Item, OfferKeyRequest, SealTokenKeyRequest, TokenKey, item},
+    rpc,
+};
 use planner::{
     etcd_cluster::{TokenKeyAction, names, token_key_action},
     host::item::Item as Planned,
@@ -35,17 +38,13 @@ impl ClusterWork<'_> {
     }
 
     async fn copy_token_key(&self, key: &NodeKey, source: &NodeKey) -> Result<(), HostError> {
-        let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
-            client.offer_key(OfferKeyRequest {}).await
-        });
+        let offered = self.hosts.call(key, "OfferKey", rpc!(offer_key, OfferKeyRequest {}));
         let request = SealTokenKeyRequest {
             owner: self.owner(),
             path: self.desired.token_key_path(source),
             recipient: offered.await?.recipient,
         };
-        let sealed = self.hosts.call(source, "SealTokenKey", |mut client| async move {
-            client.seal_token_key(request).await
-        });
+        let sealed = self.hosts.call(source, "SealTokenKey", rpc!(seal_token_key, request));
         let sealed = sealed.await?.sealed;
         if sealed.is_empty() {
             // The receiving host would generate a key of its own.

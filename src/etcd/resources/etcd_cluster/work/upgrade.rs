@@ -1,8 +1,11 @@
 //! Upgrades and downgrades between etcd versions.
 
 use futures::future::try_join_all;
-use host::proto::{
-    FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
+use host::{
+    proto::{
+        FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
+    },
+    rpc,
 };
 use planner::{
     etcd_cluster::{self as cluster, names},
@@ -65,12 +68,8 @@ impl ClusterWork<'_> {
             wal_path: paths.wal(),
             data_path: paths.data,
         };
-        let response = self
-            .hosts
-            .call(key, "FindV2Content", |mut client| async move {
-                client.find_v2_content(request).await
-            })
-            .await?;
+        let response =
+            self.hosts.call(key, "FindV2Content", rpc!(find_v2_content, request)).await?;
         if response.found.is_empty() {
             return Ok(());
         }
@@ -113,12 +112,7 @@ impl ClusterWork<'_> {
             }),
             former: names::kept_before(&desired.name, &desired.version),
         };
-        let response =
-            self.hosts
-                .call(key, "KeepSnapshot", |mut client| async move {
-                    client.keep_snapshot(request).await
-                })
-                .await?;
+        let response = self.hosts.call(key, "KeepSnapshot", rpc!(keep_snapshot, request)).await?;
         Ok(ensured(response.outcome()))
     }
 }

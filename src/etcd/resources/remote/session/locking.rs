@@ -4,7 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::renewal::{Renewal, observe_during};
 use futures::future::join_all;
-use host::proto::{LockRequest, UnlockRequest};
+use host::{
+    proto::{LockRequest, UnlockRequest},
+    rpc,
+};
 use planner::{name::NodeKey, quorum::Quorum};
 use runtime::{diagnostics::HostError, session::new_id};
 
@@ -124,8 +127,7 @@ impl<'a> Locked<'a> {
             wait_ms,
             token: self.token.clone(),
         };
-        let taken =
-            self.hosts.call(key, "Lock", |mut client| async move { client.lock(request).await });
+        let taken = self.hosts.call(key, "Lock", rpc!(lock, request));
         Ok(taken.await?.was_held)
     }
 
@@ -188,7 +190,7 @@ impl<'a> Locked<'a> {
     pub(crate) async fn release(self) {
         let releases = self.order.iter().map(|key| {
             let request = UnlockRequest { name: self.name.clone(), token: self.token.clone() };
-            self.hosts.call(key, "Unlock", |mut client| async move { client.unlock(request).await })
+            self.hosts.call(key, "Unlock", rpc!(unlock, request))
         });
         for release in join_all(releases).await {
             if let Err(error) = release {

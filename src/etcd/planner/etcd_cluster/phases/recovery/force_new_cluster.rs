@@ -6,17 +6,33 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
+        change::Desired,
         phases::{draft::Draft, members::join_members::add, prepare_hosts::for_restore},
+        render::{files::InitialState, install::written},
         spec::restore::Restore,
         state::cluster::ClusterState,
         step::Step,
     },
+    host::item::Item,
     name::NodeKey,
 };
 
 /// With this option, etcd removes all other members at startup. It discards the entries above its
 /// stored commit index, which can include acknowledged writes.
-pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
+const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
+
+/// The files with which a member is started once, to form a new cluster.
+pub fn written_forced(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let mut items = written(desired, key, InitialState::Existing);
+    for item in &mut items {
+        if let Item::File(file) = item
+            && file.path == desired.configuration_path(key)
+        {
+            file.content.push_str(FORGETS_OTHERS);
+        }
+    }
+    items
+}
 
 /// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members
 /// report.

@@ -197,7 +197,7 @@ pub(crate) fn disks_on(desired: &Desired, host: &HostFacts) -> Disks {
 }
 
 /// The shell command with which an operator stops a member and moves its data aside.
-pub fn discard_command(cluster: &Name, key: &NodeKey, disks: &Disks) -> String {
+pub(crate) fn discard_command(cluster: &Name, key: &NodeKey, disks: &Disks) -> String {
     let moves = disks.paths(cluster, key).move_aside_command();
     format!("systemctl stop {} && {moves}", names::unit(cluster, key))
 }

@@ -1,0 +1,119 @@
+//! What each host does within the step that restores a backup.
+
+use formats::backup::access::Rules;
+use model::Problem;
+
+use crate::{
+    etcd_cluster::{render::running::as_it_runs, state::cluster::ClusterState},
+    name::NodeKey,
+    observation::facts::UnitFact,
+};
+
+/// When a host builds its member's data from the snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Build {
+    /// While the cluster still serves, which shortens the outage.
+    BeforeShutdown,
+    /// Its directories do not exist yet, or belong to another user.
+    AfterShutdown,
+    /// The cluster is new, so there is no data to replace.
+    New,
+    /// The same, but an interrupted restore has left only the WAL. Since a reboot, systemd keeps
+    /// retrying the unit, which must be stopped first.
+    NewAfterStop,
+}
+
+/// The part of one node in a restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeRestore<'a> {
+    /// The node.
+    pub key: &'a NodeKey,
+    /// When it builds its data.
+    pub build: Build,
+    /// Whether etcdutl reads the whole database there before any member stops.
+    pub inspects: bool,
+    /// Whether the restored member runs as another user.
+    pub changes_user: bool,
+}
+
+impl<'a> NodeRestore<'a> {
+    /// `stops` is whether the cluster exists, and `has_checksum` whether the backup has one.
+    pub fn all(
+        state: &ClusterState<'_>,
+        nodes: &'a [NodeKey],
+        stops: bool,
+        has_checksum: bool,
+    ) -> Vec<Self> {
+        let of_node = |(index, key)| {
+            let changes_user = as_it_runs(state, key).user != state.desired.user;
+            let needs_stop = state.unit(key).is_some_and(UnitFact::needs_stop);
+            let build = match (stops, state.has_data(key)) {
+                (true, true) if !changes_user => Build::BeforeShutdown,
+                (true, _) => Build::AfterShutdown,
+                (false, false) if needs_stop => Build::NewAfterStop,
+                (false, _) => Build::New,
+            };
+            // A build verifies the checksum, so one host can inspect the database for all that
+            // build in time.
+            let inspects = index == 0 || !has_checksum || build == Build::AfterShutdown;
+            Self { key, build, inspects, changes_user }
+        };
+        nodes.iter().enumerate().map(of_node).collect()
+    }
+}
+
+/// The users and roles that a restore puts into its snapshot (ADR 35): the newest that the hosts
+/// have, or else those that are saved beside the backup.
+///
+/// # Errors
+/// The saved ones are needed, and are unusable for a reason that the plan did not announce.
+pub fn restored_rules(
+    on_hosts: impl Iterator<Item = Rules>,
+    saved: Result<Option<Rules>, &str>,
+) -> Result<Option<Rules>, Problem> {
+    let newest = on_hosts.max_by_key(|rules| rules.revision);
+    newest.map_or(saved, |rules| Ok(Some(rules))).map_err(|why| {
+        let cause = format!(
+            "the record {why}, so the restore would bring back the users and roles of the \
+             snapshot, which the plan did not announce"
+        );
+        let hint = "No data was replaced. Make the record readable, or plan again to accept that.";
+        Problem::refusal(cause, hint)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use formats::unit_state::ActiveState;
+
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, host_mut, key, lose_data, observed};
+
+    /// The parts of three nodes, of which the last has no data and a unit in this state.
+    fn parts(last: ActiveState, stops: bool, has_checksum: bool) -> Vec<(Build, bool)> {
+        let (desired, nodes) = (desired(3), ["1", "2", "3"].map(key));
+        let mut facts = observed(&desired);
+        lose_data(&desired, &mut facts, "3");
+        let units = &mut host_mut(&mut facts, "3").units;
+        units.get_mut("etcd-k8s-3.service").expect("its unit").active_state = last;
+        let state = ClusterState::new(&desired, &facts);
+        let parts = NodeRestore::all(&state, &nodes, stops, has_checksum).into_iter();
+        parts.map(|part| (part.build, part.inspects)).collect()
+    }
+
+    #[test]
+    fn every_copy_is_verified_before_the_shutdown() {
+        let (before, after) = (Build::BeforeShutdown, Build::AfterShutdown);
+        let in_place = |has_checksum| parts(ActiveState::Failed, true, has_checksum);
+        assert_eq!(in_place(true), [(before, true), (before, false), (after, true)]);
+        assert_eq!(in_place(false), [(before, true), (before, true), (after, true)]);
+    }
+
+    #[test]
+    fn a_new_member_is_stopped_unless_it_is_known_to_have_no_process() {
+        for state in ["activating", "deactivating", "active", "refreshing"] {
+            assert_eq!(parts(ActiveState::parse(state), false, true)[2].0, Build::NewAfterStop);
+        }
+        assert_eq!(parts(ActiveState::Inactive, false, true)[2].0, Build::New);
+    }
+}

@@ -1,0 +1,60 @@
+//! Removes members from the member list.
+
+use host::{
+    proto::{EtcdQuery, MemberRequest},
+    rpc,
+};
+use model::Problem;
+use planner::{
+    etcd_cluster::{Handover, Observed, Route},
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::{etcd_cluster::observe, remote::requests::ensured};
+
+impl ClusterWork<'_> {
+    pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Problem> {
+        Route::of(self.desired, &held(&self.last), key)
+    }
+
+    /// The node whose host sends a request, and its query.
+    pub(super) fn query(&self, route: Route) -> (NodeKey, Option<EtcdQuery>) {
+        let (query, via) = match route {
+            Route::Own(key) => (observe::member(self.desired, &key), key),
+            Route::Old(old) => (observe::old_member(self.desired, &old.via, old.endpoint), old.via),
+            Route::Former(via, url) => (observe::remote_member(self.desired, &via, url), via),
+        };
+        (via, Some(query))
+    }
+
+    /// Removes a running member. That is safe even if it keeps the leadership.
+    pub(super) async fn hand_over(
+        &self,
+        member_id: u64,
+        plan: impl FnOnce(&Observed) -> Result<Handover, Problem>,
+    ) -> Result<Ensure, HostError> {
+        let Handover { leader, successor, route } = plan(&held(&self.last))?;
+        for leader in leader {
+            if let Err(error) = self.move_leader(leader, successor).await {
+                tracing::warn!(%error, "the departing member did not transfer leadership");
+            }
+        }
+        self.remove(route, member_id).await
+    }
+
+    pub(super) async fn move_leader(&self, from: Route, to: u64) -> Result<Ensure, HostError> {
+        let (via, etcd) = self.query(from);
+        let request = MemberRequest { etcd, member_id: to, peer_urls: Vec::new() };
+        let response = self.hosts.call(&via, "MoveLeader", rpc!(move_leader, request)).await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    pub(super) async fn remove(&self, route: Route, member_id: u64) -> Result<Ensure, HostError> {
+        let (via, etcd) = self.query(route);
+        let request = MemberRequest { etcd, member_id, peer_urls: Vec::new() };
+        let response = self.hosts.call(&via, "RemoveMember", rpc!(remove_member, request)).await?;
+        Ok(ensured(response.outcome()))
+    }
+}
