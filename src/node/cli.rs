@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use clap::{CommandFactory as _, Parser};
 use formats::duration;
 
 use crate::{
@@ -16,149 +17,110 @@ use crate::{
     proxy, remove, server, status,
 };
 
-const USAGE: &str = "\
-etcd-node, the helper of terraform-provider-etcd on this host
-
-  etcd-node status         list the managed resources on this host and their state
-  etcd-node drain [--wait DURATION]
-                           before a reboot: stop the members on this host, if their clusters can \
-                     spare them
-  etcd-node resume [--wait DURATION]
-                           end a drain, and wait until the members on this host are healthy
-  etcd-node renew --certificate FILE --key FILE --issuer FILE [--force]
-                           renew a certificate once two thirds of its lifetime have passed
-  etcd-node issue --cluster NAME --ca NAME
-                           sign the CSR on standard input, and print a one-hour client certificate
-  etcd-node backup NAME [--now]
-                           run a backup schedule; with --now, even if another host was elected
-  etcd-node delta NAME [--now]
-                           save the changes since a schedule's last delta; with --now, without \
-                     waiting for other hosts
-  etcd-node defragment CONFIGURATION
-                           defragment a member's database, if it is needed and all members are \
-                     healthy
-  etcd-node stop CONFIGURATION
-                           for systemd: transfer leadership, and stop the member within seconds
-  etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary \
-                     member
-  etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data \
-                     aside
-  etcd-node proxy ADDRESS FROM=TO...
-                           connect a member to peers that have new addresses, during an apply
-  etcd-node serve NONCE    serve the provider on standard input and output
-  etcd-node --version      print the version
-";
-
 /// `EX_USAGE` of sysexits(3).
 const USAGE_ERROR: u8 = 64;
 
-enum Command<'a> {
+/// The helper of terraform-provider-etcd on this host
+#[derive(Debug, PartialEq, Parser)]
+#[command(bin_name = "etcd-node", no_binary_name = true, after_help = MORE_HELP)]
+#[command(disable_help_flag = true, disable_help_subcommand = true)]
+enum Command {
+    /// List the managed resources on this host and their state
     Status,
-    Drain(Option<Duration>),
-    /// The command of the unit that `drain` starts.
+    /// Before a reboot: stop the members on this host, if their clusters can spare them
+    Drain(Wait),
+    /// The command of the unit that `drain` starts
+    #[command(hide = true)]
     HoldDrain,
-    Resume(Option<Duration>),
-    Backup {
-        name: &'a str,
-        is_forced: bool,
-    },
-    Delta {
-        name: &'a str,
-        is_forced: bool,
-    },
-    Issue {
-        cluster: &'a str,
-        ca: &'a str,
-    },
-    Proxy(&'a str, Vec<&'a str>),
-    Rehearse(&'a str),
-    Defragment(&'a str),
-    Stop(&'a str),
-    Leave {
-        owner: &'a str,
-        id: &'a str,
-    },
-    Serve(&'a str),
+    /// End a drain, and wait until the members on this host are healthy
+    Resume(Wait),
+    /// Renew a certificate once two thirds of its lifetime have passed
+    #[command(args_override_self = true)]
     Renew {
-        certificate: &'a str,
-        key: &'a str,
-        issuer: &'a str,
+        #[arg(long, value_name = "FILE")]
+        certificate: String,
+        #[arg(long, value_name = "FILE")]
+        key: String,
+        #[arg(long, value_name = "FILE")]
+        issuer: String,
+        /// Renew it now
+        #[arg(long)]
         force: bool,
     },
-    Version,
-    Help,
+    // A sudo rule names the cluster, so a repeated option must stay an error.
+    /// Sign the CSR on standard input, and print a one-hour client certificate
+    Issue {
+        #[arg(long)]
+        cluster: String,
+        #[arg(long)]
+        ca: String,
+    },
+    /// Run a backup schedule
+    Backup(Schedule),
+    /// Save the changes since a schedule's last delta
+    Delta(Schedule),
+    /// Defragment a member's database, if it is needed and all members are healthy
+    Defragment { configuration: String },
+    /// For systemd: transfer leadership, and stop the member within seconds
+    Stop { configuration: String },
+    /// Test a schedule's newest backup by restoring it into a temporary member
+    Rehearse { name: String },
+    /// Remove a resource that `status` lists from this host, and move its data aside
+    Leave { owner: String, id: String },
+    /// During an apply: connect a member to peers that have new addresses, each given as FROM=TO
+    Proxy { address: String, routes: Vec<String> },
+    /// Serve the provider on standard input and output
+    Serve { nonce: String },
 }
 
-fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
-    match args {
-        ["status"] => Ok(Command::Status),
-        [] | ["--help" | "-h" | "help"] | [_, "--help" | "-h"] => Ok(Command::Help),
-        ["drain", options @ ..] => parse_wait(options).map(Command::Drain),
-        ["hold-drain"] => Ok(Command::HoldDrain),
-        ["resume", options @ ..] => parse_wait(options).map(Command::Resume),
-        ["leave", owner, id] => Ok(Command::Leave { owner, id }),
-        ["backup", name] => Ok(Command::Backup { name, is_forced: false }),
-        ["backup", name, "--now"] => Ok(Command::Backup { name, is_forced: true }),
-        ["delta", name, options @ ..] if matches!(options, [] | ["--now"]) => {
-            Ok(Command::Delta { name, is_forced: !options.is_empty() })
-        }
-        ["issue", "--cluster", cluster, "--ca", ca] => Ok(Command::Issue { cluster, ca }),
-        ["proxy", address, routes @ ..] => Ok(Command::Proxy(address, routes.to_vec())),
-        ["rehearse", name] => Ok(Command::Rehearse(name)),
-        ["defragment", configuration] => Ok(Command::Defragment(configuration)),
-        ["stop", configuration] => Ok(Command::Stop(configuration)),
-        ["serve", nonce] => Ok(Command::Serve(nonce)),
-        ["renew", options @ ..] => parse_renewal(options),
-        ["--version" | "-V"] => Ok(Command::Version),
-        [first, ..] => Err(format!("unknown command or wrong number of arguments: {first}")),
-    }
+const MORE_HELP: &str = "Run `etcd-node COMMAND --help` for its options, or `etcd-node --version`.";
+
+#[derive(Debug, PartialEq, clap::Args)]
+struct Wait {
+    /// How long to wait, such as 30m
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    wait: Option<Duration>,
 }
 
-fn parse_wait(options: &[&str]) -> Result<Option<Duration>, String> {
-    let text = match options {
-        [] => return Ok(None),
-        ["--wait", text] => text,
-        [option] if option.starts_with("--wait=") => &option["--wait=".len()..],
-        _ => return Err("the only option is --wait, with a duration such as 30m".to_owned()),
+#[derive(Debug, PartialEq, clap::Args)]
+struct Schedule {
+    /// The name of the schedule
+    name: String,
+    /// Run on this host now, even if it is another host's turn
+    #[arg(long)]
+    now: bool,
+}
+
+fn parse_duration(text: &str) -> Result<Duration, String> {
+    let invalid = || format!("it is not a duration such as 30m.{}", duration::spelling(text));
+    duration::milliseconds(text).map(Duration::from_millis).ok_or_else(invalid)
+}
+
+/// The text that a request for help or the version prints. Elsewhere those flags are an error, so
+/// that no command line exits with code 0 in place of its work.
+fn information(args: &[&str]) -> Option<String> {
+    let name = match args {
+        ["--version" | "-V"] => return Some(VERSION_LINE.to_owned()),
+        [] | ["--help" | "-h" | "help"] => "",
+        [name, "--help" | "-h"] => name,
+        _ => return None,
     };
-    let invalid = || format!("{text:?} is not a duration such as 30m.{}", duration::spelling(text));
-    duration::milliseconds(text).map(Duration::from_millis).map(Some).ok_or_else(invalid)
-}
-
-fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
-    let (mut certificate, mut key, mut issuer, mut force) = (None, None, None, false);
-    let mut rest = options.iter();
-    while let Some(option) = rest.next() {
-        let value = match *option {
-            "--certificate" => &mut certificate,
-            "--key" => &mut key,
-            "--issuer" => &mut issuer,
-            "--force" => {
-                force = true;
-                continue;
-            }
-            other => return Err(format!("unknown option for renew: {other}")),
-        };
-        *value = Some(*rest.next().ok_or_else(|| format!("{option} requires a file"))?);
-    }
-    match (certificate, key, issuer) {
-        (Some(certificate), Some(key), Some(issuer)) => {
-            Ok(Command::Renew { certificate, key, issuer, force })
-        }
-        _ => Err("renew requires --certificate, --key and --issuer".to_owned()),
-    }
+    let mut all = Command::command();
+    all.build();
+    Some(all.find_subcommand(name).cloned().unwrap_or(all).render_help().to_string())
 }
 
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let command = match parse(&args) {
-        Ok(Command::Help) => return finish(Ok(USAGE.to_owned())),
-        Ok(Command::Version) => return finish(Ok(VERSION_LINE.to_owned())),
+    if let Some(text) = information(&args) {
+        return finish(Ok(text));
+    }
+    let command = match Command::try_parse_from(args) {
         Ok(command) => command,
-        Err(why) => {
-            print_error(&format!("{why}\n\n{USAGE}"));
+        Err(error) => {
+            print_error(&format!("{}\n{MORE_HELP}", printable(&error.to_string())));
             return ExitCode::from(USAGE_ERROR);
         }
     };
@@ -175,34 +137,26 @@ pub fn main() -> ExitCode {
     finish(result)
 }
 
-async fn run(command: Command<'_>) -> Result<String, String> {
+async fn run(command: Command) -> Result<String, String> {
     match command {
-        Command::Serve(nonce) => {
-            server::serve(nonce).await.map(|()| String::new()).map_err(|error| error.to_string())
+        Command::Serve { nonce } => {
+            server::serve(&nonce).await.map(|()| String::new()).map_err(|error| error.to_string())
         }
-        Command::Backup { name, is_forced } => Box::pin(backup::run(name, is_forced)).await,
-        Command::Delta { name, is_forced } => Box::pin(backup::save_delta(name, is_forced)).await,
-        Command::Drain(wait) => drain::drain(wait).await,
+        Command::Backup(Schedule { name, now }) => Box::pin(backup::run(&name, now)).await,
+        Command::Delta(Schedule { name, now }) => Box::pin(backup::save_delta(&name, now)).await,
+        Command::Drain(Wait { wait }) => drain::drain(wait).await,
         Command::HoldDrain => Box::pin(drain::hold()).await,
-        Command::Resume(wait) => Box::pin(drain::resume(wait)).await,
-        Command::Issue { cluster, ca } => ca::issue(cluster, ca),
-        Command::Proxy(address, routes) => proxy::run(address, &routes).await,
-        Command::Rehearse(name) => Box::pin(backup::rehearse(name)).await,
-        Command::Stop(configuration) => Box::pin(stop::run(configuration)).await,
-        Command::Defragment(configuration) => Box::pin(defragment::run(configuration)).await,
+        Command::Resume(Wait { wait }) => Box::pin(drain::resume(wait)).await,
+        Command::Issue { cluster, ca } => ca::issue(&cluster, &ca),
+        Command::Proxy { address, routes } => proxy::run(&address, &routes).await,
+        Command::Rehearse { name } => Box::pin(backup::rehearse(&name)).await,
+        Command::Stop { configuration } => Box::pin(stop::run(&configuration)).await,
+        Command::Defragment { configuration } => Box::pin(defragment::run(&configuration)).await,
         Command::Renew { certificate, key, issuer, force } => {
-            renew::run(certificate, key, issuer, force).await
+            renew::run(&certificate, &key, &issuer, force).await
         }
-        Command::Status => tokio::task::spawn_blocking(status::status)
-            .await
-            .unwrap_or_else(|error| Err(error.to_string())),
-        Command::Leave { owner, id } => {
-            let (owner, id) = (owner.to_owned(), id.to_owned());
-            tokio::task::spawn_blocking(move || remove::leave(&owner, &id))
-                .await
-                .unwrap_or_else(|error| Err(error.to_string()))
-        }
-        Command::Version | Command::Help => Ok(String::new()),
+        Command::Status => tokio::task::block_in_place(status::status),
+        Command::Leave { owner, id } => tokio::task::block_in_place(|| remove::leave(&owner, &id)),
     }
 }
 
@@ -231,6 +185,8 @@ fn print_error(why: &str) {
 
 #[cfg(test)]
 mod tests {
+    use clap::error::ErrorKind;
+
     use super::*;
 
     #[test]
@@ -239,27 +195,63 @@ mod tests {
         assert_eq!(printable(text), "403  [2J 1;1Hrenewed \nall is well\n");
     }
 
+    fn parse(line: &str) -> Result<Command, ErrorKind> {
+        let args: Vec<&str> = line.split(' ').collect();
+        assert_eq!(information(&args), None, "{line}");
+        Command::try_parse_from(args).map_err(|error| error.kind())
+    }
+
     #[test]
-    fn renew_accepts_only_its_options_in_any_order() {
-        let good = ["renew", "--force", "--key", "k", "--issuer", "i", "--certificate", "c"];
-        assert!(matches!(
-            parse(&good),
-            Ok(Command::Renew { certificate: "c", key: "k", issuer: "i", force: true })
-        ));
-        for bad in [
-            &["renew", "--key", "k"][..],
-            &["renew", "--key"],
-            &["renew", "--certificate", "c", "--key", "k", "--issuer", "i", "--fast"],
-            &["serve"],
-            &["serve", "a", "b"],
-            &["leave", "etcd_cluster/k8s"],
-            &["issue", "--cluster", "a", "--ca", "main", "--cluster", "b"],
-            &["remove"],
-            &["drain", "--wait"],
-            &["drain", "--wait", "30"],
-            &["resume", "k8s"],
+    fn the_command_lines_of_units_and_runbooks_keep_their_meaning() {
+        let [a, b, c] = ["a", "b", "c"].map(|text| move || text.to_owned());
+        let minute = || Wait { wait: Some(Duration::from_mins(1)) };
+        let renewal = |force| Command::Renew { certificate: a(), key: b(), issuer: c(), force };
+        for (line, command) in [
+            ("status", Command::Status),
+            ("drain", Command::Drain(Wait { wait: None })),
+            ("drain --wait 1m", Command::Drain(minute())),
+            ("hold-drain", Command::HoldDrain),
+            ("resume --wait=60s", Command::Resume(minute())),
+            ("renew --certificate a --key b --issuer c", renewal(false)),
+            ("renew --force --key a --issuer c --key b --certificate a --force", renewal(true)),
+            ("issue --cluster a --ca b", Command::Issue { cluster: a(), ca: b() }),
+            ("backup a", Command::Backup(Schedule { name: a(), now: false })),
+            ("delta a --now", Command::Delta(Schedule { name: a(), now: true })),
+            ("defragment a", Command::Defragment { configuration: a() }),
+            ("stop a", Command::Stop { configuration: a() }),
+            ("rehearse help", Command::Rehearse { name: "help".to_owned() }),
+            ("leave a b", Command::Leave { owner: a(), id: b() }),
+            ("proxy a", Command::Proxy { address: a(), routes: Vec::new() }),
+            ("proxy a b c", Command::Proxy { address: a(), routes: vec![b(), c()] }),
+            ("serve a", Command::Serve { nonce: a() }),
         ] {
-            assert!(parse(bad).is_err(), "{bad:?}");
+            assert_eq!(parse(line), Ok(command), "{line}");
         }
+    }
+
+    #[test]
+    fn refuses_incomplete_and_ambiguous_command_lines() {
+        for (line, kind) in [
+            ("renew --key k", ErrorKind::MissingRequiredArgument),
+            ("leave etcd_cluster/k8s", ErrorKind::MissingRequiredArgument),
+            ("serve a b", ErrorKind::UnknownArgument),
+            ("resume k8s", ErrorKind::UnknownArgument),
+            ("drain --wait 1m --help", ErrorKind::UnknownArgument),
+            ("issue --cluster a --ca main --cluster b", ErrorKind::ArgumentConflict),
+            ("remove", ErrorKind::InvalidSubcommand),
+            ("drain --wait", ErrorKind::InvalidValue),
+            ("drain --wait 30", ErrorKind::ValueValidation),
+        ] {
+            assert_eq!(parse(line), Err(kind), "{line}");
+        }
+    }
+
+    #[test]
+    fn prints_help_and_the_version() {
+        let text = |args: &[&str]| information(args).expect("no work");
+        assert!(text(&[]).contains("rehearse") && !text(&[]).contains("hold-drain"));
+        assert_eq!(text(&["remove", "-h"]), text(&["help"]));
+        assert!(text(&["drain", "--help"]).contains("Usage: etcd-node drain"));
+        assert_eq!(text(&["-V"]), VERSION_LINE);
     }
 }

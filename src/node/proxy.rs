@@ -21,7 +21,7 @@ type Routes = BTreeMap<String, String>;
 ///
 /// # Errors
 /// A route is malformed, or the address cannot be served.
-pub(crate) async fn run(address: &str, routes: &[&str]) -> Result<String, String> {
+pub(crate) async fn run(address: &str, routes: &[String]) -> Result<String, String> {
     let routes = routes.iter().map(|route| match route.split_once('=') {
         Some((from, to)) => Ok((from.to_owned(), to.to_owned())),
         None => Err(format!("the route {route:?} is not FROM=TO")),

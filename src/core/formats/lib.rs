@@ -23,6 +23,7 @@ mod keywords;
 pub mod member;
 pub mod metrics;
 pub mod name;
+pub mod pem;
 pub mod pin;
 #[cfg(test)]
 mod properties;

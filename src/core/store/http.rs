@@ -15,12 +15,8 @@ use aws_smithy_runtime_api::client::{
     orchestrator::HttpRequest,
     runtime_components::RuntimeComponents,
 };
-use base64::{Engine, prelude::BASE64_STANDARD};
-use formats::{backup::Proxy, text::normalize_pem};
-use rustls::{
-    RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject},
-};
+use formats::{backup::Proxy, pem, text::normalize_pem};
+use rustls::{RootCertStore, pki_types::CertificateDer};
 
 use crate::{
     error::{Error, Kind},
@@ -53,8 +49,8 @@ pub(crate) fn client(
     }
     if let Some(pem) = ca_pem {
         // The SDK's client panics on an invalid certificate.
-        web::check_certificates(pem).map_err(|error| failed(error.to_string()))?;
-        roots.add_pem_certificate(normalize_pem(pem).as_bytes());
+        let certificates = web::check_certificates(pem).map_err(|why| failed(why.to_string()))?;
+        roots.add_pem_certificate(to_pem(&certificates));
     }
     if let Some(path) = env::var_os(BUNDLE_VARIABLE).filter(|path| !path.is_empty()) {
         roots.add_pem_certificate(to_pem(&read_bundle(Path::new(&path))?));
@@ -111,7 +107,7 @@ fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
         .map(formats::text::decode)
         .map_err(|error| unusable(error.to_string()))?;
     let (text, mut accepted) = (normalize_pem(&text), RootCertStore::empty());
-    let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
+    let certificates: Vec<_> = pem::certificates::<CertificateDer<'_>>(text)
         .flatten()
         .filter(|certificate| accepted.add(certificate.clone()).is_ok())
         .collect();
@@ -122,11 +118,5 @@ fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
 }
 
 fn to_pem(certificates: &[CertificateDer<'_>]) -> String {
-    let mut pem = String::new();
-    for certificate in certificates {
-        pem += "-----BEGIN CERTIFICATE-----\n";
-        BASE64_STANDARD.encode_string(certificate, &mut pem);
-        pem += "\n-----END CERTIFICATE-----\n";
-    }
-    pem
+    certificates.iter().map(|der| pem::encode(pem::CERTIFICATE, der)).collect()
 }

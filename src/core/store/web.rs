@@ -2,9 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use formats::{backup::Proxy, text::normalize_pem};
+use formats::{backup::Proxy, pem, text::normalize_pem};
 use reqwest::redirect;
-use rustls::pki_types::{CertificateDer, pem::PemObject};
+use rustls::pki_types::CertificateDer;
 
 use crate::proxy;
 
@@ -89,17 +89,12 @@ pub async fn beginning(mut response: reqwest::Response, max_bytes: usize) -> (Ve
     }
 }
 
-/// Checks that `pem` contains at least one certificate, and that all of them can be parsed.
-pub fn check_certificates(pem: &str) -> Result<(), Error> {
-    let pem = normalize_pem(pem);
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
-    let certificates = certificates.map_err(|_| Error::NoCertificate)?;
-    let (_, unread) =
-        rustls::RootCertStore::empty().add_parsable_certificates(certificates.clone());
-    if certificates.is_empty() || unread > 0 {
-        return Err(Error::NoCertificate);
-    }
-    Ok(())
+/// The certificates in a text, if it has at least one, and all of them can be parsed.
+pub fn check_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let is_root =
+        |der: &CertificateDer<'_>| rustls::RootCertStore::empty().add(der.clone()).is_ok();
+    let found: Option<Vec<_>> = pem::certificates(normalize_pem(text)).map(Result::ok).collect();
+    found.filter(|all| !all.is_empty() && all.iter().all(is_root)).ok_or(Error::NoCertificate)
 }
 
 /// The system's root certificates. A minimal container image has none.
@@ -115,7 +110,7 @@ fn tls(ca: Option<&str>) -> Result<rustls::ClientConfig, Error> {
         roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
     }
     if let Some(pem) = ca.map(normalize_pem) {
-        let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).flatten();
+        let certificates = pem::certificates(pem).flatten();
         if roots.add_parsable_certificates(certificates).0 == 0 {
             return Err(Error::NoCertificate);
         }

@@ -2,11 +2,11 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use formats::{pin::Pin, role::ROOT_USER};
+use formats::{pem, pin::Pin, role::ROOT_USER};
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::{CryptoProvider, aws_lc_rs},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+    pki_types::{PrivateKeyDer, ServerName, pem::PemObject as _},
     sign::{CertifiedKey, SingleCertAndKey},
 };
 
@@ -51,13 +51,13 @@ pub(super) fn config(root: &Root, query: &EtcdQuery) -> Result<Option<ClientConf
 
 fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result<Verifier, Failed> {
     let (bundle, mut roots) = (read(root, &query.ca_path)?, RootCertStore::empty());
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&bundle).flatten());
+    roots.add_parsable_certificates(pem::certificates(&bundle).flatten());
     let bundle = String::from_utf8_lossy(&bundle);
     let pins = Pin::in_bundle(&bundle).chain([Pin::File(query.member_certificate_path.clone())]);
     let fingerprint = |pin| match pin {
         Pin::Fingerprint(fingerprint) => Some(fingerprint),
         Pin::File(path) => {
-            Some(digest::bytes(&CertificateDer::from_pem_slice(&read(root, &path).ok()?).ok()?))
+            Some(digest::bytes(&pem::first(pem::CERTIFICATE, read(root, &path).ok()?)?))
         }
     };
     Ok(Verifier {
@@ -76,7 +76,7 @@ fn identity(
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey, Failed> {
     let chain: Vec<_> =
-        CertificateDer::pem_slice_iter(&read(root, &query.certificate_path)?).flatten().collect();
+        pem::certificates(&read(root, &query.certificate_path)?).flatten().collect();
     if chain.is_empty() {
         return Err(unusable(&query.certificate_path, "it contains no certificate"));
     }

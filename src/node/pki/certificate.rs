@@ -3,10 +3,13 @@
 use std::{net::IpAddr, path::Path};
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData, SanType};
-use x509_parser::{certificate::X509Certificate, pem::Pem, prelude::FromDer};
+use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
 use super::x509;
-use formats::timestamp::rfc3339;
+use formats::{
+    pem::{self, Pem},
+    timestamp::rfc3339,
+};
 
 use crate::{
     clock,
@@ -158,13 +161,12 @@ pub(crate) fn check_period(leaf: &CertificateFact, now_ms: i64) -> Result<(), St
 
 /// Checks that a chain is well formed and matches the key.
 pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String> {
-    let blocks: Vec<Pem> = Pem::iter_from_buffer(chain_pem.as_bytes())
-        .collect::<Result<_, _>>()
-        .map_err(|_| "it is not PEM")?;
+    let blocks: Vec<Pem> =
+        pem::blocks(chain_pem).collect::<Result<_, _>>().map_err(|_| "it is not PEM")?;
     let chain: Vec<X509Certificate<'_>> = blocks
         .iter()
-        .map(|block| match X509Certificate::from_der(&block.contents) {
-            Ok((_, certificate)) if block.label == "CERTIFICATE" => Ok(certificate),
+        .map(|block| match X509Certificate::from_der(block.contents()) {
+            Ok((_, certificate)) if block.tag() == pem::CERTIFICATE => Ok(certificate),
             _ => Err("it contains a PEM block that is not a certificate"),
         })
         .collect::<Result<_, _>>()?;

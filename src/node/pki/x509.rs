@@ -2,11 +2,11 @@
 
 use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
+use formats::pem::{self, Pem};
 use rcgen::{KeyPair, PublicKeyData};
 use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use x509_parser::{
-    certificate::X509Certificate, extensions::GeneralName, pem::Pem, prelude::FromDer,
-    x509::X509Name,
+    certificate::X509Certificate, extensions::GeneralName, prelude::FromDer, x509::X509Name,
 };
 
 use crate::{
@@ -37,9 +37,8 @@ pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact 
 /// Verifies the signatures of a PEM chain up to a DER root.
 pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
     let blocks: Vec<Pem> =
-        Pem::iter_from_buffer(chain).collect::<Result<_, _>>().map_err(|_| "it is not PEM")?;
-    let der: Vec<&[u8]> =
-        blocks.iter().map(|block| block.contents.as_slice()).chain([root]).collect();
+        pem::blocks(chain).collect::<Result<_, _>>().map_err(|_| "it is not PEM")?;
+    let der: Vec<&[u8]> = blocks.iter().map(Pem::contents).chain([root]).collect();
     for pair in der.windows(2) {
         if pair[0] == pair[1] || is_same_ca(pair[0], pair[1]) {
             continue;
@@ -99,22 +98,22 @@ pub(crate) fn fact(root: &Root, path: &str, key_path: &str) -> CertificateFact {
 
 /// Fills in the facts of a PEM chain, and whether `key` matches its leaf.
 pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&str>) {
-    let blocks: Result<Vec<Pem>, _> = Pem::iter_from_buffer(chain).collect();
+    let blocks: Result<Vec<Pem>, _> = pem::blocks(chain).collect();
     let Some(blocks) = blocks.ok().filter(|blocks| !blocks.is_empty()) else {
         "it is not PEM".clone_into(&mut fact.error);
         return;
     };
-    let Ok((_, leaf)) = X509Certificate::from_der(&blocks[0].contents) else {
+    let Ok((_, leaf)) = X509Certificate::from_der(blocks[0].contents()) else {
         "it is not a certificate".clone_into(&mut fact.error);
         return;
     };
-    fact.fingerprint = digest::bytes(&blocks[0].contents);
+    fact.fingerprint = digest::bytes(blocks[0].contents());
     fact.chain_fingerprint =
-        blocks.last().map(|last| digest::bytes(&last.contents)).unwrap_or_default();
+        blocks.last().map(|last| digest::bytes(last.contents())).unwrap_or_default();
     fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
     let above = blocks[1..].iter().filter_map(|block| {
-        let (_, certificate) = X509Certificate::from_der(&block.contents).ok()?;
+        let (_, certificate) = X509Certificate::from_der(block.contents()).ok()?;
         Some(certificate.validity().not_after.timestamp() * 1000)
     });
     fact.chain_not_after_ms = above.min().unwrap_or_default();
@@ -166,7 +165,7 @@ pub(crate) fn names_of(names: &[GeneralName<'_>]) -> (Vec<String>, Vec<String>, 
 
 /// The first certificate of a PEM text, in DER.
 pub(crate) fn first_in_pem(pem: &str) -> Option<Vec<u8>> {
-    Pem::iter_from_buffer(pem.as_bytes()).next()?.ok().map(|block| block.contents)
+    pem::blocks(pem).next()?.ok().map(Pem::into_contents)
 }
 
 /// The fingerprint of a PEM certificate, and its expiry in Unix milliseconds.

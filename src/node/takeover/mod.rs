@@ -9,7 +9,7 @@ mod renewer;
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
-use formats::{member, unit_state::LoadState};
+use formats::{member, pem, unit_state::LoadState};
 
 use crate::{
     ensure::{self, DesiredFile, Sharing},
@@ -113,11 +113,8 @@ fn copy(
 /// Extracts only the certificates from a file. The member's user could have configured any file,
 /// and the copy is world-readable.
 fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
-    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-    const END: &str = "-----END CERTIFICATE-----";
     let text = String::from_utf8_lossy(content);
-    let bodies = text.split(BEGIN).skip(1).filter_map(|rest| rest.split_once(END));
-    let blocks: String = bodies.flat_map(|(body, _)| [BEGIN, body, END, "\n"]).collect();
+    let blocks: String = pem::certificate_texts(&text).flat_map(|block| [block, "\n"]).collect();
     if blocks.is_empty() {
         return Err(Failed::new(Kind::Conflict, path, format!("{path} contains no certificate"))
             .hint("Check `cert-file` in this member's configuration."));

@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject},
-};
+use formats::pem;
+use rustls::{ClientConfig, RootCertStore};
 
 /// The configured CA file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum CaError {
     #[error("the CA file is not valid PEM")]
-    Pem { source: rustls::pki_types::pem::Error },
+    Pem { source: pem::Malformed },
     #[error("the CA file contains no certificate")]
     Empty,
     #[error("the CA file contains an invalid certificate")]
@@ -28,7 +26,7 @@ pub(crate) fn config(ca_pem: Option<&[u8]>) -> Result<ClientConfig, CaError> {
     }
     if let Some(pem) = ca_pem {
         let before = roots.len();
-        for certificate in CertificateDer::pem_slice_iter(pem) {
+        for certificate in pem::certificates(pem) {
             let certificate = certificate.map_err(|source| CaError::Pem { source })?;
             roots.add(certificate).map_err(|source| CaError::Certificate { source })?;
         }

@@ -1,11 +1,9 @@
 //! Validates the user's certificate signing request.
 
+use formats::pem;
 use model::Problem;
 use planner::{etcd_signed_certificate::Config, text::normalize_pem};
-use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};
-
-use crate::x509::ca_certificate::pem;
 
 /// The modulus of a 2048-bit RSA key, with the zero byte that keeps it positive.
 const MIN_MODULUS_BYTES: usize = 257;
@@ -22,8 +20,7 @@ fn parse(text: &str) -> Result<String, &'static str> {
         return Err("csr contains a private key, which would be stored in the state. Remove it.");
     }
     let malformed = "csr must contain a PEM block of the type CERTIFICATE REQUEST.";
-    let der = CertificateSigningRequestDer::from_pem_slice(normalize_pem(text).as_bytes())
-        .map_err(|_| malformed)?;
+    let der = pem::first(pem::REQUEST, normalize_pem(text)).ok_or(malformed)?;
     let (_, request) = X509CertificationRequest::from_der(&der).map_err(|_| malformed)?;
     let key = &request.certification_request_info.subject_pki;
     let is_weak = matches!(
@@ -34,7 +31,7 @@ fn parse(text: &str) -> Result<String, &'static str> {
         return Err("Its signature is invalid, or its key is not RSA with at least 2048 bits, \
                     ECDSA on P-256 or P-384, or Ed25519. Create the request again.");
     }
-    Ok(pem("CERTIFICATE REQUEST", &der))
+    Ok(pem::encode(pem::REQUEST, &der))
 }
 
 #[cfg(test)]
@@ -48,11 +45,11 @@ mod tests {
         let key = KeyPair::generate().expect("a key");
         let request = CertificateParams::default().serialize_request(&key);
         let mut der = request.expect("a request").der().to_vec();
-        let good = pem("CERTIFICATE REQUEST", &der);
+        let good = pem::encode(pem::REQUEST, &der);
         assert_eq!(parse(&good.replace('\n', "\r\n")), Ok(good.clone()));
-        assert_eq!(parse(&pem("NEW CERTIFICATE REQUEST", &der)), Ok(good.clone()));
+        assert_eq!(parse(&pem::encode("NEW CERTIFICATE REQUEST", &der)), Ok(good.clone()));
         *der.last_mut().expect("a signature") ^= 1;
-        for bad in [pem("CERTIFICATE REQUEST", &der), good + &key.serialize_pem(), String::new()] {
+        for bad in [pem::encode(pem::REQUEST, &der), good + &key.serialize_pem(), String::new()] {
             assert!(parse(&bad).is_err(), "{bad}");
         }
     }

@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use formats::pem;
 use host::{
     Secret,
     proto::{CaQuery, ExternalCa, ObserveRequest, SignRequest},
@@ -11,7 +12,6 @@ use model::Attr;
 use planner::{config::issuer_handle::IssuerHandle, name::NodeKey, pki::issuer::Issuer};
 use provisioner::token::{self, Grant, Signer};
 use runtime::diagnostics::HostError;
-use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 
 use crate::{clock::now_ms, remote::hosts::Hosts, x509::root_certificate};
 
@@ -63,8 +63,8 @@ impl Provisioner {
         request: &SignRequest,
     ) -> Result<ExternalCa, HostError> {
         let signer = self.signer(hosts, key).await?;
-        let csr = CertificateSigningRequestDer::from_pem_slice(request.csr_pem.as_bytes());
-        let csr = csr.map_err(|_| self.unusable("the host's request is not PEM"))?;
+        let csr = pem::first(pem::REQUEST, &request.csr_pem);
+        let csr = csr.ok_or_else(|| self.unusable("the host's request is not PEM"))?;
         let now = now_ms() / 1000;
         let grant = Grant {
             provisioner: &self.name,

@@ -8,6 +8,7 @@ use std::{
 
 use formats::{
     alarm::Alarm,
+    pem,
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
@@ -19,10 +20,7 @@ use planner::observation::facts::{
 use planner::observation::generation::Generation;
 pub(crate) use planner::observation::observed::Facts;
 
-use crate::{
-    download::Architecture,
-    x509::{ca_certificate, root_certificate},
-};
+use crate::{download::Architecture, x509::root_certificate};
 
 /// The journal phase of a finished creation, until a refresh sees the resource in a state.
 pub(super) const FINISHED: &str = "made";
@@ -330,7 +328,7 @@ fn ca(fact: proto::CaFact) -> CaFact {
         request_pem: if fact.request_der.is_empty() {
             String::new()
         } else {
-            ca_certificate::pem("CERTIFICATE REQUEST", &fact.request_der)
+            pem::encode(pem::REQUEST, &fact.request_der)
         },
     }
 }

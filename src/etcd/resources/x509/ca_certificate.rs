@@ -1,6 +1,6 @@
 //! Parses CA certificates and keys from the configuration.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use formats::{digest::sha256, pem};
 use planner::{
     pki::{
         certificate::Certificate,
@@ -10,7 +10,6 @@ use planner::{
 };
 use rcgen::{KeyPair, PublicKeyData as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
-use sha2::{Digest as _, Sha256};
 use x509_parser::{
     certificate::X509Certificate,
     extensions::{GeneralName, GeneralSubtree, ParsedExtension},
@@ -31,14 +30,6 @@ pub(crate) fn public_key(private_key: &str) -> Option<Vec<u8>> {
     Some(KeyPair::try_from(&der).ok()?.subject_public_key_info())
 }
 
-/// Encodes DER as PEM.
-pub(crate) fn pem(label: &str, der: &[u8]) -> String {
-    // 48 bytes fill a line of 64 characters.
-    let lines: Vec<String> = der.chunks(48).map(|line| STANDARD.encode(line)).collect();
-    let body = lines.join("\n");
-    format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n")
-}
-
 /// Whether `text` contains certificates, and no control character but line breaks.
 pub(crate) fn is_printable(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_graphic() || b" \r\n".contains(&byte);
@@ -46,12 +37,7 @@ pub(crate) fn is_printable(text: &str) -> bool {
 }
 
 fn blocks(text: &str) -> Option<Vec<CertificateDer<'static>>> {
-    let text = normalize_pem(text);
-    CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::ok).collect()
-}
-
-fn fingerprint(der: &[u8]) -> String {
-    hex::encode(Sha256::digest(der))
+    pem::certificates(normalize_pem(text)).map(Result::ok).collect()
 }
 
 fn subtrees(found: Option<&[GeneralSubtree<'_>]>) -> Vec<Subtree> {
@@ -82,8 +68,8 @@ fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
         _ => None,
     });
     Some(Certificate {
-        pem: pem("CERTIFICATE", der),
-        fingerprint: fingerprint(der),
+        pem: pem::encode(pem::CERTIFICATE, der),
+        fingerprint: sha256(der),
         subject: host::shown(&parsed.subject().to_string()),
         raw_subject: parsed.subject().as_raw().to_vec(),
         public_key: parsed.public_key().raw.to_vec(),
@@ -102,6 +88,6 @@ fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
         }),
         not_before_ms: parsed.validity().not_before.timestamp() * 1000,
         not_after_ms: parsed.validity().not_after.timestamp() * 1000,
-        signers: signers.map(|issuer| fingerprint(issuer)).collect(),
+        signers: signers.map(|issuer| sha256(issuer)).collect(),
     })
 }

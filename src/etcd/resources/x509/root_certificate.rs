@@ -1,24 +1,18 @@
 //! Extracts a CA's root certificate from untrusted text.
 
+use formats::{digest::sha256, pem};
 use model::{AttributeName, List, Problem, Problems};
 use planner::pki::trusted_roots::Roots;
-use rustls::pki_types::{CertificateDer, pem::PemObject};
-use sha2::{Digest, Sha256};
-
-const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-const END: &str = "-----END CERTIFICATE-----";
 
 /// The certificate with this fingerprint in `text`, as PEM. Everything else in the text is dropped,
 /// because members trust every certificate in their file and users are shown the result.
 pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
-    text.split_inclusive(END).find_map(|text| {
-        let pem = &text[text.rfind(BEGIN)?..];
-        let body = pem.strip_prefix(BEGIN)?.strip_suffix(END)?;
+    pem::certificate_texts(text).find_map(|text| {
+        let der = pem::first(pem::CERTIFICATE, text).filter(|der| sha256(der) == fingerprint)?;
+        // Only the line breaks may differ, so there are no headers or control characters.
         let is_plain =
-            body.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\n".contains(&byte));
-        let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
-        let is_match = hex::encode(Sha256::digest(&der)) == fingerprint;
-        (is_plain && is_match).then(|| format!("{pem}\n"))
+            text.replace('\n', "") == pem::encode(pem::CERTIFICATE, &der).replace('\n', "");
+        is_plain.then(|| format!("{text}\n"))
     })
 }
 
@@ -26,9 +20,9 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
 /// description above it.
 pub(crate) fn only(text: &str) -> Option<(String, String)> {
     let text = &planner::text::normalize_pem(text);
-    let der = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
-    let fingerprint = hex::encode(Sha256::digest(&der));
-    rustls::RootCertStore::empty().add(der).ok()?;
+    let der = pem::first(pem::CERTIFICATE, text)?;
+    let fingerprint = sha256(&der);
+    rustls::RootCertStore::empty().add(der.into()).ok()?;
     let pem = find(text, &fingerprint)?;
     (text.matches("-----BEGIN ").count() == 1).then_some((fingerprint, pem))
 }
@@ -54,6 +48,9 @@ mod tests {
 
     use super::*;
 
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+
     fn pem(content: &str) -> String {
         format!("{BEGIN}\n{}\n{END}\n", STANDARD.encode(content))
     }
@@ -61,7 +58,7 @@ mod tests {
     #[test]
     fn extracts_only_the_certificate_with_the_fingerprint() {
         let expected = pem("the root");
-        let fingerprint = hex::encode(Sha256::digest("the root"));
+        let fingerprint = sha256(b"the root");
         let other = pem("of an attacker");
         for text in [
             expected.clone(),

@@ -5,11 +5,8 @@
 //! The DER is edited directly, because Go compares subjects byte by byte and rcgen does not
 //! preserve every subject.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
-use x509_parser::{
-    asn1_rs::{Any, FromDer},
-    pem::Pem,
-};
+use formats::pem;
+use x509_parser::asn1_rs::{Any, FromDer};
 
 const SEQUENCE: u8 = 0x30;
 const OCTET_STRING: u8 = 0x04;
@@ -30,8 +27,8 @@ const IP: u8 = 0x87;
 /// there is no certificate, or one that is not X.509 v3 with extensions. Without a name, the
 /// anchors are the roots.
 pub(super) fn constrained(roots_pem: &[u8], name: &str) -> Option<String> {
-    let anchors: Option<String> = Pem::iter_from_buffer(roots_pem)
-        .map(|block| Some(pem(&anchor(&block.ok()?.contents, name)?)))
+    let anchors: Option<String> = pem::blocks(roots_pem)
+        .map(|block| Some(pem::encode(pem::CERTIFICATE, &anchor(block.ok()?.contents(), name)?)))
         .collect();
     anchors.filter(|anchors| !anchors.is_empty())
 }
@@ -107,18 +104,15 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     der
 }
 
-fn pem(der: &[u8]) -> String {
-    // 48 bytes fill a line of 64 characters.
-    let lines: Vec<String> = der.chunks(48).map(|line| STANDARD.encode(line)).collect();
-    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
-}
-
 #[cfg(test)]
 mod tests {
     use rcgen::{
         BasicConstraints, CertificateParams, GeneralSubtree, IsCa, KeyPair, NameConstraints,
     };
-    use x509_parser::extensions::{GeneralName, GeneralSubtree as Parsed};
+    use x509_parser::{
+        extensions::{GeneralName, GeneralSubtree as Parsed},
+        pem::Pem,
+    };
 
     use super::*;
 
@@ -181,7 +175,11 @@ mod tests {
         let mut version_2 = blocks(&root).remove(0).contents;
         let version = version_2.windows(5).position(|bytes| bytes == VERSION_3);
         version_2[version.expect("a version") + 4] = 1;
-        for bad in [String::new(), pem(b"damaged"), root + &pem(&version_2)] {
+        for bad in [
+            String::new(),
+            pem::encode(pem::CERTIFICATE, b"damaged"),
+            root + &pem::encode(pem::CERTIFICATE, &version_2),
+        ] {
             assert_eq!(constrained(bad.as_bytes(), NAME), None, "{bad}");
         }
     }

@@ -7,6 +7,7 @@
 use std::{error::Error, path::Path};
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use formats::pem;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, DnValue, IsCa, KeyIdMethod,
     KeyPair, KeyUsagePurpose, PublicKeyData as _,
@@ -19,7 +20,7 @@ use x509_parser::{
 
 use super::{
     INTERMEDIATE, REQUEST, ROOT,
-    raw_name::{self, ISSUER, REQUEST_SUBJECT, SUBJECT, pem},
+    raw_name::{self, ISSUER, REQUEST_SUBJECT, SUBJECT},
     signing_key::INTERMEDIATE_PAIR,
 };
 use crate::{
@@ -29,8 +30,6 @@ use crate::{
     proto::{CaImport, InitialiseCaRequest},
     secret::Secret,
 };
-
-const CERTIFICATE: &str = "CERTIFICATE";
 
 /// Allows for clock skew, as step-ca does.
 const BACKDATE: Duration = Duration::minutes(1);
@@ -133,9 +132,9 @@ fn generated(name: &str, hours: u32) -> Result<Material, Box<dyn Error>> {
     let (_, parsed) = X509Certificate::from_der(root.der())?;
     Ok(Material {
         key: Secret::new(key.serialize_pem()),
-        intermediate: pem(CERTIFICATE, root.der()),
+        intermediate: pem::encode(pem::CERTIFICATE, root.der()),
         request: signing_request(parsed.subject().as_raw(), &key)?,
-        root: pem(CERTIFICATE, root.der()),
+        root: pem::encode(pem::CERTIFICATE, root.der()),
     })
 }
 
@@ -172,10 +171,10 @@ fn imported(certificate: &[u8], key_pem: &[u8], hours: u32) -> Result<Material, 
         raw_name::replace(draft.der(), &[ISSUER, SUBJECT], subject, &key)?
     };
     Ok(Material {
-        key: Secret::new(pem(label, key_der.secret_der())),
-        intermediate: pem(CERTIFICATE, &der),
+        key: Secret::new(pem::encode(label, key_der.secret_der())),
+        intermediate: pem::encode(pem::CERTIFICATE, &der),
         request: signing_request(subject, &key)?,
-        root: pem(CERTIFICATE, &root),
+        root: pem::encode(pem::CERTIFICATE, &root),
     })
 }
 
@@ -204,5 +203,5 @@ fn root_params(key_id: &[u8], hours: u32) -> Result<CertificateParams, Box<dyn E
 fn signing_request(subject: &[u8], key: &KeyPair) -> Result<String, Box<dyn Error>> {
     let draft = ca_params().serialize_request(key)?;
     let der = raw_name::replace(draft.der(), &[REQUEST_SUBJECT], subject, key)?;
-    Ok(pem("CERTIFICATE REQUEST", &der))
+    Ok(pem::encode(pem::REQUEST, &der))
 }

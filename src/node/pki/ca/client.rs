@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use formats::pem;
 use provisioner::http::{MAX_RESPONSE_BYTES, text_up_to};
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
@@ -157,7 +158,7 @@ pub(crate) fn client(
         Failed::internal(what, format!("{what} cannot be used: {}", chain(error)))
     };
     let mut roots = RootCertStore::empty();
-    for root in CertificateDer::pem_slice_iter(root_pem.as_bytes()) {
+    for root in pem::certificates(root_pem) {
         let root = root.map_err(|error| failed("the root certificate", &error))?;
         roots.add(root).map_err(|error| failed("the root certificate", &error))?;
     }
@@ -181,7 +182,7 @@ pub(crate) fn client(
     let config = match identity {
         None => builder.with_no_client_auth(),
         Some((certificates, key)) => {
-            let certificates: Vec<_> = CertificateDer::pem_slice_iter(certificates.as_bytes())
+            let certificates: Vec<_> = pem::certificates(certificates)
                 .collect::<Result<_, _>>()
                 .map_err(|error| failed("the current certificate", &error))?;
             let key = PrivateKeyDer::from_pem_slice(key.as_bytes())

@@ -1,10 +1,9 @@
 //! Validates a CSR: it must contain exactly the expected names, and none that belongs to another
 //! cluster.
 
-use formats::role::may_have;
+use formats::{pem, role::may_have};
 use x509_parser::{
-    certification_request::X509CertificationRequest, extensions::ParsedExtension, pem::Pem,
-    prelude::FromDer,
+    certification_request::X509CertificationRequest, extensions::ParsedExtension, prelude::FromDer,
 };
 
 use crate::{
@@ -15,15 +14,9 @@ use crate::{
 
 /// Validates the request's CSR, and returns it in DER.
 pub(super) fn check(request: &SignRequest) -> Result<Vec<u8>, Failed> {
-    let block = Pem::iter_from_buffer(request.csr_pem.as_bytes()).next();
-    let (der, rejection) = match block {
-        Some(Ok(block)) => {
-            let rejection = rejection(request, &block.contents);
-            (block.contents, rejection)
-        }
-        _ => (Vec::new(), Some("it is not PEM".to_owned())),
-    };
-    match rejection {
+    let der = x509::first_in_pem(&request.csr_pem).unwrap_or_default();
+    let malformed = der.is_empty().then(|| pem::Malformed.to_string());
+    match malformed.or_else(|| rejection(request, &der)) {
         None => Ok(der),
         Some(why) => Err(Failed::new(
             Kind::NamesRefused,
@@ -90,6 +83,7 @@ fn sorted(list: &[String]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use rcgen::{CertificateParams, DnType, KeyPair, SanType};
+    use x509_parser::pem::Pem;
 
     use super::*;
     use crate::proto::Consumer;

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use formats::pem;
 use rcgen::PublicKeyData as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -14,7 +15,6 @@ use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
 
 use super::{
     PREVIOUS, ROOT,
-    raw_name::pem,
     signing_key::{self, INTERMEDIATE_PAIR, ROOT_PAIR},
 };
 use crate::{
@@ -207,7 +207,7 @@ fn read_file(root: &Root, path: &str) -> Result<Secret, String> {
 fn read_certificate(root: &Root, path: &str) -> Result<Vec<u8>, String> {
     let content = read_file(root, path)?;
     let text = String::from_utf8_lossy(content.expose());
-    let is_single = text.matches("-----BEGIN ").count() == 1;
+    let is_single = pem::blocks(&*text).len() == 1;
     let der = x509::first_in_pem(&text).filter(|der| X509Certificate::from_der(der).is_ok());
     der.filter(|_| is_single)
         .ok_or_else(|| format!("{path} does not contain exactly one certificate"))
@@ -320,7 +320,7 @@ impl<'a> Previous<'a> {
         self.check_settings()?;
         let (path, key_path) = (self.text("crt"), self.text("key"));
         let der = read_certificate(self.root, path)?;
-        x509::verify_chain(pem("CERTIFICATE", &der).as_bytes(), &self.root_der)?;
+        x509::verify_chain(pem::encode(pem::CERTIFICATE, &der).as_bytes(), &self.root_der)?;
         for certificate in [&der, &self.root_der] {
             let (_, parsed) =
                 X509Certificate::from_der(certificate).map_err(|error| error.to_string())?;
@@ -373,7 +373,7 @@ impl<'a> Previous<'a> {
             let password = Secret::new(keys.password.expose());
             files.extend([(ROOT_PAIR.password, password), (ROOT_PAIR.key, key)]);
         }
-        let certificate = |der: &[u8]| Secret::new(pem("CERTIFICATE", der));
+        let certificate = |der: &[u8]| Secret::new(pem::encode(pem::CERTIFICATE, der));
         // The root comes last: until it exists, the next run starts over.
         files.extend([
             (INTERMEDIATE_PAIR.password, keys.password),

@@ -5,7 +5,6 @@
 
 use std::error::Error;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rcgen::SigningKey;
 use x509_parser::{der_parser::asn1_rs::Any, prelude::FromDer as _};
 
@@ -64,12 +63,4 @@ fn encode(tag: u8, content: &[u8]) -> Vec<u8> {
         }
     };
     [vec![tag], head, content.to_vec()].concat()
-}
-
-/// Encodes DER as PEM.
-pub(super) fn pem(label: &str, der: &[u8]) -> String {
-    // 48 bytes fill a line of 64 characters.
-    let lines: Vec<String> = der.chunks(48).map(|line| STANDARD.encode(line)).collect();
-    let body = lines.join("\n");
-    format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n")
 }

@@ -8,15 +8,14 @@
 
 use std::{error::Error, path::Path};
 
-use formats::role::ROOT_USER;
+use formats::{pem, role::ROOT_USER};
 use rcgen::{
     CertificateParams, CustomExtension, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer,
     KeyUsagePurpose, SanType, SubjectPublicKeyInfo,
 };
 use time::{Duration, OffsetDateTime};
 use x509_parser::{
-    certificate::X509Certificate, certification_request::X509CertificationRequest, pem::Pem,
-    prelude::FromDer,
+    certificate::X509Certificate, certification_request::X509CertificationRequest, prelude::FromDer,
 };
 
 use super::{INTERMEDIATE, ROOT, raw_name, signing_key};
@@ -58,8 +57,8 @@ pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, 
 }
 
 fn public_key(pem: &str) -> Option<SubjectPublicKeyInfo> {
-    let block = Pem::iter_from_buffer(pem.as_bytes()).next()?.ok()?;
-    let (_, csr) = X509CertificationRequest::from_der(&block.contents).ok()?;
+    let block = pem::blocks(pem).next()?.ok()?;
+    let (_, csr) = X509CertificationRequest::from_der(block.contents()).ok()?;
     csr.verify_signature().ok()?;
     SubjectPublicKeyInfo::from_der(csr.certification_request_info.subject_pki.raw).ok()
 }
@@ -102,7 +101,7 @@ fn certify(
     let name = parsed.subject().as_raw();
     let leaf = raw_name::replace(draft.der(), &[raw_name::ISSUER], name, issuer.key())?;
     Ok(SignResponse {
-        chain_pem: raw_name::pem("CERTIFICATE", &leaf) + &intermediate,
+        chain_pem: pem::encode(pem::CERTIFICATE, &leaf) + &intermediate,
         root_pem: input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)?,
     })
 }

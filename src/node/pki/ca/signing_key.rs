@@ -13,7 +13,7 @@ use aws_lc_rs::{
         ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey,
     },
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use formats::pem;
 use md5::{Digest as _, Md5};
 use rcgen::PublicKeyData as _;
 use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
@@ -128,14 +128,11 @@ struct Encrypted {
 impl Encrypted {
     /// Parses PEM. Returns `None` if the key is unencrypted or uses another cipher.
     fn parse(pem: &str) -> Option<Self> {
-        let (_, rest) = pem.split_once("DEK-Info: AES-256-CBC,")?;
-        let (vector, rest) = rest.split_once('\n')?;
-        let (body, _) = rest.split_once("-----END")?;
-        let body: String = body.split_whitespace().collect();
-        Some(Self {
-            vector: hex::decode(vector.trim()).ok()?.try_into().ok()?,
-            content: STANDARD.decode(body).ok()?,
-        })
+        let block =
+            pem::blocks(pem).flatten().find(|block| block.tag().ends_with("PRIVATE KEY"))?;
+        let vector = block.headers().get("DEK-Info")?.strip_prefix("AES-256-CBC,")?;
+        let vector = hex::decode(vector).ok()?.try_into().ok()?;
+        Some(Self { vector, content: block.into_contents() })
     }
 
     /// Decrypts the key to DER. A wrong password returns `None`, except about once in 256 attempts,

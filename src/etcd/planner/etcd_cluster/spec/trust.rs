@@ -60,23 +60,13 @@ pub fn roots(
 ) -> RenderedFile {
     let mut all: Vec<&str> = Vec::new();
     let texts = previous.iter().map(String::as_str).chain([root]);
-    for certificate in texts.flat_map(certificates) {
+    for certificate in texts.flat_map(formats::pem::certificate_texts) {
         if !all.contains(&certificate) {
             all.push(certificate);
         }
     }
     let pins: String = pins.iter().map(Pin::to_string).collect();
     RenderedFile::public(roots_path(cluster), pins + &all.join("\n") + "\n")
-}
-
-/// The certificates in a PEM text.
-fn certificates(text: &str) -> impl Iterator<Item = &str> {
-    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-    const END: &str = "-----END CERTIFICATE-----";
-    text.match_indices(BEGIN).filter_map(|(start, _)| {
-        let end = text[start..].find(END)?;
-        Some(&text[start..start + end + END.len()])
-    })
 }
 
 #[cfg(test)]
