@@ -13,6 +13,7 @@ pub mod configuration;
 pub mod digest;
 pub mod domain;
 pub mod duration;
+pub mod endpoint;
 pub mod error;
 pub mod etcd_request;
 pub mod generation;

@@ -122,7 +122,8 @@ impl Resource<Config> for EtcdBackupKey {
 
     async fn plan(&self, change: Change<Config>) -> Plan<Config> {
         let is_creation = change.is_creation();
-        let (mut planned, mut diagnostics) = (change.planned, Problems::new());
+        let mut planned = change.planned;
+        let mut diagnostics = planned.check().errors_since(&change.prior.check());
         planned.drift = Vec::new().into();
         if is_creation {
             planned.arn = Attr::unknown();

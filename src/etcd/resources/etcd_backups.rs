@@ -6,7 +6,7 @@ use model::{Attr, List, Model, Problem, Problems, Schema};
 use planner::{
     backup::{
         BackupName, ClusterIdentity, Lineage, Manifest, Rehearsed, S3Place, delta::Window,
-        etcd_ansible, folder,
+        etcd_ansible, folder, near_misses,
     },
     config::descriptions::AWS_CREDENTIALS,
     name::Name,
@@ -15,6 +15,8 @@ use planner::{
 use runtime::diagnostics::sentence;
 use store::Bucket;
 use tf_plugin::provider::DataSource;
+
+use crate::backup::bucket::check_ca_certificate;
 
 /// Maximum number of manifests to read. Each takes a request, and three months of backups number in
 /// the thousands.
@@ -127,6 +129,13 @@ impl DataSource<Config> for EtcdBackups {
 
     fn schema(&self) -> Schema {
         Config::schema()
+    }
+
+    async fn validate(&self, config: &Config) -> Problems {
+        let place = config.s3.or_default();
+        let mut problems = near_misses(&place, &Attr::Null);
+        problems.extend(check_ca_certificate(&place));
+        problems
     }
 
     async fn read(&self, config: Config) -> (Option<Config>, Problems) {

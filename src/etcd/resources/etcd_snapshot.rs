@@ -228,6 +228,7 @@ impl Resource<Config> for EtcdSnapshot {
         };
         problems.extend(local_directory::check(&config.local));
         problems.extend(kms::check(storage));
+        problems.extend(storage.near_misses());
         problems
     }
 
@@ -238,9 +239,10 @@ impl Resource<Config> for EtcdSnapshot {
     }
 
     async fn plan(&self, change: Change<Config>) -> Plan<Config> {
-        let (mut planned, mut diagnostics) = (change.planned, Problems::new());
+        let (mut planned, accepted) = (change.planned, change.prior.storage.near_misses());
+        let mut diagnostics = planned.storage.near_misses().errors_since(&accepted);
         if is_due(&change.prior, &planned) {
-            diagnostics = passphrase::check(&change.config.storage);
+            diagnostics.extend(passphrase::check(&change.config.storage));
             diagnostics.extend(check_nodes(&change.config.nodes));
             planned.mark_computed_unknown();
         }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
 use model::Problems;
+use planner::config::endpoint::check_base;
 use runtime::{session::Session, ssh::at_home};
 use tf_plugin::{
     Typed,
@@ -13,7 +14,7 @@ use crate::{
     config::ssh::{Role, WithSsh},
     context::{Context, Names, Shared, Signers},
     download::{
-        Delivery, Downloads,
+        Delivery, Downloads, Source,
         settings::{EtcdConfig, read_archives, read_delivery, read_source, read_state_name},
     },
     etcd_backup_key::EtcdBackupKey,
@@ -40,7 +41,11 @@ pub struct Etcd {
 #[allow(missing_docs, reason = "most methods have the names of those of `Provider`")]
 impl Etcd {
     pub fn validate(config: &EtcdConfig, diagnostics: &mut Problems) {
-        read_delivery(&config.download.or_default(), diagnostics);
+        let download = config.download.or_default();
+        read_delivery(&download, diagnostics);
+        if let Source::Mirror(url) = read_source(&download) {
+            check_base(EtcdConfig::DOWNLOAD, &url, diagnostics);
+        }
     }
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.

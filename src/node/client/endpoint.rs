@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::configuration::Configuration;
+use formats::{configuration::Configuration, endpoint::Endpoint};
 
 use crate::{
     files::{bounded, root::Root},
@@ -48,8 +48,8 @@ fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
     let file = bounded::read(&root.checked_path(path).ok()?).ok()?;
     let text = String::from_utf8(file.bytes).ok()?;
     let mut urls = Configuration::parse(&text).get("listen-client-urls")?.split(',');
-    let url = urls.find(|url| url.contains("//127.0.0.1:") || url.contains("//[::1]:"))?;
-    Some(url.to_owned())
+    let is_local = |url: Endpoint<'_>| matches!(url.host, "127.0.0.1" | "::1");
+    urls.find(|url| Endpoint::split(url).is_some_and(is_local)).map(str::to_owned)
 }
 
 pub(crate) fn limit(query: &EtcdQuery) -> Duration {

@@ -6,7 +6,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use formats::unit_state::ActiveState;
+use formats::{endpoint::Endpoint, unit_state::ActiveState};
 
 use crate::{
     failure::Failed,
@@ -139,11 +139,7 @@ fn listen_addresses(settings: &str) -> Vec<SocketAddr> {
             addresses.push(SocketAddr::from((Ipv4Addr::LOCALHOST, default_port)));
         }
         let urls = lists.into_iter().flat_map(|list| list.split(','));
-        addresses.extend(urls.filter_map(|url| {
-            let authority = url.split_once("://")?.1.trim_end_matches('/');
-            let authority = authority.replace("localhost", "127.0.0.1");
-            authority.parse::<SocketAddr>().ok()
-        }));
+        addresses.extend(urls.filter_map(|url| Endpoint::split(url.trim())?.socket()));
     }
     addresses
 }

@@ -1,5 +1,7 @@
 //! Factory URLs and paths, and registry references.
 
+use formats::endpoint::Endpoint;
+
 use super::{file::Format, platform::Architecture, release::TalosVersion, schematic::SchematicId};
 
 /// The public factory.
@@ -15,11 +17,8 @@ pub struct FactoryUrl(String);
 impl FactoryUrl {
     /// Parses `https://HOST[:PORT]`, ignoring a trailing slash.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim_end_matches('/');
-        let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))?;
-        let is_host = !rest.is_empty()
-            && rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.:[]_".contains(&byte));
-        is_host.then(|| Self(text.to_owned()))
+        let text = formats::text::word(text).trim_end_matches('/');
+        Endpoint::split(text)?.is_origin().then(|| Self(text.to_owned()))
     }
 
     /// The URL without a trailing slash.
@@ -29,7 +28,7 @@ impl FactoryUrl {
 
     /// The host and port, which are also the registry part of the factory's image references.
     pub fn host(&self) -> &str {
-        self.0.split_once("://").map_or("", |(_, host)| host)
+        Endpoint::split(&self.0).map_or("", |url| url.authority)
     }
 }
 

@@ -1,19 +1,12 @@
 //! Percent-encoding of path segments and forms.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// Encodes everything except unreserved characters (RFC 3986, 2.3), which is valid in path
 /// segments, queries and forms. Volume IDs contain `:` and `/`, and task IDs contain `@` and `!`.
 pub(crate) fn percent(text: &str) -> String {
-    use std::fmt::Write as _;
-
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            write!(encoded, "%{byte:02X}").expect("writing to a String cannot fail");
-        }
-    }
-    encoded
+    const SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, SET).to_string()
 }
 
 /// `application/x-www-form-urlencoded`.

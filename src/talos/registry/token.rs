@@ -2,7 +2,6 @@
 
 use std::{
     collections::HashMap,
-    fmt::Write as _,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -130,16 +129,13 @@ impl Service<'_> {
             return Err(Error::Realm { context: context.clone(), realm: realm.to_string() });
         }
         let request = if let Credentials::Identity(identity) = credentials {
-            let mut form = Form::default();
-            form.field("grant_type", "refresh_token");
-            form.field("client_id", CLIENT);
-            form.field("service", self.name.unwrap_or_default());
-            form.field("scope", &scopes.join(" "));
-            form.field("refresh_token", identity.expose());
-            client
-                .post(realm)
-                .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-                .body(form.0)
+            let form = url::form_urlencoded::Serializer::new(String::new())
+                .extend_pairs([("grant_type", "refresh_token"), ("client_id", CLIENT)])
+                .append_pair("service", self.name.unwrap_or_default())
+                .append_pair("scope", &scopes.join(" "))
+                .append_pair("refresh_token", identity.expose())
+                .finish();
+            client.post(realm).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form)
         } else {
             let mut url = realm;
             if let Some(name) = self.name {
@@ -180,27 +176,6 @@ impl Service<'_> {
     }
 }
 
-/// A URL-encoded form body. It may contain a secret.
-#[derive(Default)]
-struct Form(String);
-
-impl Form {
-    fn field(&mut self, name: &str, value: &str) {
-        if !self.0.is_empty() {
-            self.0.push('&');
-        }
-        self.0.push_str(name);
-        self.0.push('=');
-        for byte in value.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                self.0.push(char::from(byte));
-            } else {
-                write!(self.0, "%{byte:02X}").expect("writing to a String cannot fail");
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -219,14 +194,6 @@ mod tests {
         assert_eq!(kept, "Bearer t");
         assert!(kept.is_sensitive());
         assert_eq!(tokens.get("b.example", &scopes), None);
-    }
-
-    #[test]
-    fn percent_encodes_form_values() {
-        let mut form = Form::default();
-        form.field("a", "x y");
-        form.field("b", "+/=&ä");
-        assert_eq!(form.0, "a=x%20y&b=%2B%2F%3D%26%C3%A4");
     }
 
     #[test]

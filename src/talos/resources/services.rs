@@ -6,9 +6,12 @@ use std::{
     time::Duration,
 };
 
-use formats::text::{decode, normalize_pem, word};
+use formats::{
+    endpoint::{Endpoint, has_scheme},
+    text::{decode, normalize_pem, word},
+};
 use model::{Attr, AttributeName, Problems};
-use planning::config::secret::check_password;
+use planning::config::{endpoint::check_base, secret::check_password};
 use proxmox::{Fingerprint, Trust};
 use runtime::{diagnostics::sentence, ssh};
 use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
@@ -60,7 +63,7 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
         pem.push(b'\n');
         pem.extend_from_slice(ca.as_bytes());
     }
-    if factory.url.as_str().starts_with("http://") {
+    if has_scheme(factory.url.as_str(), "http") {
         settings.insecure.push(host.to_owned());
     }
     settings
@@ -186,6 +189,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
         report_invalid(place, FactoryBlock::URL, detail, diagnostics);
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
+    check_base(place.member(FactoryBlock::URL), url.as_str(), diagnostics);
     let secret = |text: &Attr<String>| text.cloned().map(host::Secret::new);
     let password = block.password.as_deref().unwrap_or_default();
     check_password(place.member(FactoryBlock::PASSWORD), password, diagnostics);
@@ -257,8 +261,8 @@ impl Services {
 
     /// The settings for the factory that serves a URL.
     pub(crate) fn factory_of(&self, url: &str) -> Settings {
-        let end = url.match_indices('/').nth(2).map_or(url.len(), |(index, _)| index);
-        self.factory_at(FactoryUrl::parse(&url[..end]).as_ref())
+        let origin = Endpoint::split(url).and_then(|parts| url.strip_suffix(parts.rest));
+        self.factory_at(origin.and_then(FactoryUrl::parse).as_ref())
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod address;
 pub mod descriptions;
+pub mod endpoint;
 pub mod node;
 pub mod nodes;
 pub mod reports;

@@ -374,9 +374,11 @@ impl JumpHost {
             text.parse::<HostKey>().map_err(report).ok()
         });
         let host = address::plain(block.host.as_deref().unwrap_or_default()).to_owned();
+        let place = path.clone().member(JumpHostConfig::HOST);
         if !has_config && address::spelling(&host).is_some() {
-            let place = path.clone().member(JumpHostConfig::HOST);
             diagnostics.error(place, "Invalid host", address::invalid(&host));
+        } else if !has_config && address::is_mistyped(&host) {
+            diagnostics.warning(place, "Invalid host", address::mistyped(&host));
         }
         Self { host, host_key, login: Login::read(&block.login, path, diagnostics) }
     }

@@ -1,8 +1,8 @@
 //! The attributes of `etcd_backup_key`.
 
-use formats::backup::BackupKey;
+use formats::{backup::BackupKey, text::word};
 use model::{Attr, List, Map, Model, Number, Problems};
-use planning::config::descriptions::AWS_CREDENTIALS;
+use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_base};
 
 const DEFAULT_DELETION: i64 = 30;
 const DEFAULT_ROTATION: i64 = 365;
@@ -117,6 +117,9 @@ impl BackupKeyConfig {
             }
         }
         check_tags(&key, &mut problems);
+        if let Some(url) = self.endpoint.as_deref() {
+            check_base(Self::ENDPOINT, word(url), &mut problems);
+        }
         problems.leave_out(&self.unknown_inputs());
         problems
     }

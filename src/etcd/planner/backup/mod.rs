@@ -6,6 +6,7 @@
 mod access_key;
 mod keys;
 mod kms_key;
+mod near_miss;
 mod restore;
 mod s3;
 mod storage;
@@ -14,6 +15,7 @@ pub use access_key::{AccessKey, KmsDecryptKey, KmsEncryptKey, describe_kms_crede
 pub use formats::backup::*;
 pub use keys::{Keys, Passphrase};
 pub use kms_key::BackupKeyConfig;
+pub use near_miss::near_misses;
 pub use restore::{CaRestore, RESTORE, RestoreConfig, RestoreSource};
 pub use s3::{S3Download, S3KeylessUpload, S3Place, S3Upload, ServerSideEncryption};
 pub use storage::{Destination, FinalSnapshot, LocalDirectory, Storage};

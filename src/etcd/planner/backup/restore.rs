@@ -127,12 +127,15 @@ impl RestoreSource {
             own => own.known()?.key.credentials(),
         }
     }
+}
 
-    /// See [`AccessKey::check`](super::AccessKey::check).
-    pub fn check_access_keys(&self) -> Problems {
-        let mut problems = Problems::new();
-        problems.extend_in(Self::KMS_CREDENTIALS, self.kms_credentials.or_default().key.check());
-        problems.extend_in(Self::S3, self.s3.or_default().key.check());
+impl RestoreConfig {
+    /// Validates a configuration, which alone has the access keys. A near miss stays a warning.
+    pub fn check(&self) -> Problems {
+        let (s3, kms) = (self.source.s3.or_default(), self.source.kms_credentials.or_default());
+        let mut problems = super::near_misses(&s3.place, &self.kms_endpoint);
+        problems.extend_in(RestoreSource::KMS_CREDENTIALS, kms.key.check());
+        problems.extend_in(RestoreSource::S3, s3.key.check());
         problems
     }
 }

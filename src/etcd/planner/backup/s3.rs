@@ -2,7 +2,7 @@
 
 use formats::{backup::S3, text::word};
 use model::{Attr, AttributeName, Model, Problems};
-use planning::config::descriptions::AWS_CREDENTIALS;
+use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
 use super::access_key::AccessKey;
 
@@ -123,7 +123,7 @@ impl S3Place {
             problems.error(Self::PREFIX, "Invalid prefix", detail);
         }
         if let Some(url) = &endpoint {
-            check_url(Self::ENDPOINT, url, problems);
+            check_form(Self::ENDPOINT, url, problems);
         }
         if self.region.known().is_none() && self.endpoint.known().is_none() {
             let detail = "Set the bucket's region, for example region = \"eu-central-1\".";
@@ -187,15 +187,6 @@ fn spell_bucket(text: &str) -> Option<String> {
         Some((bucket, prefix)) => format!("Write bucket = {bucket:?} and prefix = {prefix:?}."),
         None => format!("Write bucket = {:?}.", place.trim_end_matches('/')),
     })
-}
-
-pub(super) fn check_url(place: AttributeName, url: &str, problems: &mut Problems) {
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    if rest.is_none_or(|rest| rest.is_empty() || rest.contains(char::is_whitespace)) {
-        let detail =
-            format!("\"{url}\" is not a valid URL. Use the form https://minio.example:9000.");
-        problems.error(place, "Invalid URL", detail);
-    }
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use formats::{
     text::word,
 };
 use model::{Attr, Block, Model, Path, Problems};
-use planning::config::descriptions::AWS_CREDENTIALS;
+use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
 use super::{
     access_key::{AccessKey, KmsEncryptKey, describe_kms_credentials},
     keys::{Keys, Passphrase, describe_kms_key},
-    s3::{S3KeylessUpload, S3Upload, check_url},
+    s3::{S3KeylessUpload, S3Upload},
 };
 
 /// What a snapshot and a schedule share. A schedule flattens it with [`Storage::on_hosts`].
@@ -153,7 +153,7 @@ impl Storage {
             (None, false, false) => Some(Encryption::Recipients(recipients)),
             (Some(key_id), true, false) => {
                 if let Some(url) = keys.kms_endpoint.known() {
-                    check_url(Keys::KMS_ENDPOINT, url, problems);
+                    check_form(Keys::KMS_ENDPOINT, url, problems);
                 }
                 let mut kms = Kms::of(word(key_id), keys.kms_endpoint.cloned(), s3);
                 kms.has_own_credentials = !self.kms_credentials.is_null();

@@ -7,5 +7,5 @@ pub mod common;
 pub mod issuer_handle;
 
 pub use planning::config::{
-    address, descriptions, duration, node, nodes, reports, shell, suggestion, timeouts,
+    address, descriptions, duration, endpoint, node, nodes, reports, shell, suggestion, timeouts,
 };

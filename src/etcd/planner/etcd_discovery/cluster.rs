@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
+use formats::endpoint::Endpoint;
+
 use super::{member::UnmanagedMember, tool::Tool};
 use crate::{
     config::{address, common::Common, node::NodeConfig},
@@ -53,9 +55,8 @@ pub fn undiscovered_hosts(members: &[(String, UnmanagedMember)]) -> Vec<String> 
 }
 
 fn host_and_port(url: &str) -> Option<(&str, i64)> {
-    let (host, port) = url.split_once("://")?.1.trim_end_matches('/').rsplit_once(':')?;
-    let host = host.trim_matches(['[', ']']);
-    (host.parse::<IpAddr>().is_ok() || address::is_name(host)).then_some((host, port.parse().ok()?))
+    let Endpoint { host, port, .. } = Endpoint::split(url)?;
+    address::is_name(host).then_some((host, port?.into()))
 }
 
 /// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.

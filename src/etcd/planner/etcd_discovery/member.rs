@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use formats::endpoint::{Endpoint, has_scheme};
+
 use super::tool::Tool;
 use crate::{
-    config::shell,
+    config::{address, shell},
     etcd_cluster::{Credentials, access_refusal, other_route, read_options},
     observation::facts::{EtcdFact, HostFacts, Process},
 };
@@ -114,7 +116,7 @@ impl UnmanagedMember {
     /// The first HTTPS URL in an option.
     pub(super) fn url(&self, option: &str) -> Option<&str> {
         let mut urls = self.options.get(option)?.split(',').map(str::trim);
-        urls.find(|url| url.starts_with("https://"))
+        urls.find(|url| has_scheme(url, "https"))
     }
 
     /// Describes the member in one sentence, without a final period.
@@ -173,11 +175,14 @@ impl UnmanagedMember {
             format!(" --cacert {ca} --cert {certificate} --key {key}")
         });
         // A wildcard is an address to listen on, and includes loopback.
-        let endpoint = self.endpoint.replace("//0.0.0.0:", "//127.0.0.1:");
-        let endpoint = endpoint.replace("//[::]:", "//[::1]:");
+        let local = Endpoint::split(&self.endpoint).and_then(|url| {
+            let mut socket = url.socket().filter(|socket| socket.ip().is_unspecified())?;
+            socket.set_ip(address::loopback(socket.ip()));
+            Some(format!("{}://{socket}", url.scheme))
+        });
         format!(
             "  ETCDCTL_API=3 etcdctl --endpoints {}{} snapshot save snapshot.db",
-            shell::quote(&endpoint),
+            shell::quote(local.as_ref().unwrap_or(&self.endpoint)),
             tls.unwrap_or_default()
         )
     }

@@ -2,8 +2,8 @@
 //!
 //! A plan needs facts that no refresh has, but the planner does no I/O. So [`Update::course`]
 //! returns what to observe, the provider adds its observations to the view in it, and
-//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`Course::InPlace`], the
-//! provider probes that host, and the assessment announces the steps that join it.
+//! [`Update::assess`] decides. For example, a change that adds node 4 takes [`Course::InPlace`],
+//! the provider probes that host, and the assessment announces the steps that join it.
 
 use model::{Attr, AttributeName, Path, Problem, Problems};
 use planning::text::sentence;
@@ -316,6 +316,7 @@ mod tests {
                 for host in update.machines.known.hosts.values_mut() {
                     *host = Fact::Known(HostFacts::default());
                 }
+                update.refreshed = update.machines.known.clone();
             })
         };
         let found = plan("new.db");

@@ -1,5 +1,7 @@
 //! The types of option values, and their literals in the configuration file.
 
+use formats::endpoint::Endpoint;
+
 use super::token::{SIGN_METHODS, Token};
 use crate::config::duration;
 
@@ -143,11 +145,7 @@ impl Value {
 
 /// Whether `types.NewURLs` accepts it, which requires a port and no path.
 fn is_origin(text: &str) -> bool {
-    let rest = ["http://", "https://"].iter().find_map(|scheme| text.strip_prefix(scheme));
-    rest.and_then(|rest| rest.rsplit_once(':')).is_some_and(|(name, port)| {
-        let plain = |letter: char| letter.is_ascii_alphanumeric() || "-._[]:".contains(letter);
-        !name.is_empty() && name.chars().all(plain) && port.parse::<u16>().is_ok()
-    })
+    Endpoint::split(text).is_some_and(|url| url.is_origin() && url.port.is_some())
 }
 
 /// Quotes a string so that YAML cannot interpret it as another type.

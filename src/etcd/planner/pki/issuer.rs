@@ -2,7 +2,10 @@
 
 pub use formats::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
 
+use formats::endpoint::Endpoint;
+
 use crate::{
+    config::address,
     host::{item::Item, rendered_file::RenderedFile},
     name::Name,
     observation::facts::HostFacts,
@@ -35,11 +38,8 @@ pub fn root_path(ca: &Name) -> String {
 impl Issuer {
     /// The host and port of each URL.
     pub fn addresses(&self) -> impl Iterator<Item = String> {
-        self.urls.iter().filter_map(|url| {
-            let authority = url.strip_prefix("https://")?.split('/').next()?;
-            let has_port = !authority.ends_with(']') && authority.contains(':');
-            Some(if has_port { authority.to_owned() } else { format!("{authority}:443") })
-        })
+        let urls = self.urls.iter().filter_map(|url| Endpoint::split(url));
+        urls.map(|url| address::host_port(url.host, url.port.unwrap_or(443)))
     }
 
     /// Whether the CA is external, that is, not managed by this provider.

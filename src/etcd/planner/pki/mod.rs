@@ -4,6 +4,6 @@ pub mod certificate;
 pub mod common_name;
 pub mod issuer;
 pub mod name_constraints;
-pub(crate) mod renewal;
+pub mod renewal;
 pub mod revocation;
 pub mod trusted_roots;

@@ -132,7 +132,7 @@ const LIFETIME: AttributeName = AttributeName::new("certificate_lifetime");
 const LIFETIMES: (u64, u64) = (3_600, 26_280 * 3_600);
 
 /// Parses `certificate_lifetime` into seconds.
-pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
+pub fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
     let text = text.unwrap_or("17520h");
     let seconds = duration::milliseconds(text).map(|milliseconds| milliseconds / 1000);
     let allowed = seconds.filter(|seconds| (LIFETIMES.0..=LIFETIMES.1).contains(seconds));

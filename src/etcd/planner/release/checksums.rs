@@ -7,9 +7,6 @@ use crate::release::archive::{Project, Release};
 /// The published checksums that are built into this provider.
 const PUBLISHED: &str = include_str!("archives.sha256");
 
-/// Length of a SHA-256 in hexadecimal.
-const DIGITS: usize = 64;
-
 /// The expected checksum of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpectedChecksum {
@@ -82,7 +79,7 @@ pub fn listed(checksums: &str, file: &str) -> Option<String> {
 
 /// Whether a text is a SHA-256 in hexadecimal.
 pub fn is_sha256(text: &str) -> bool {
-    text.len() == DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    formats::digest::fingerprint(text).is_some_and(|digits| digits.eq_ignore_ascii_case(text))
 }
 
 /// Parses a line of `sha256sum` output, with or without `--tag`, into the hash and the base name.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use model::{Attr, Problems, field::Field as _};
 use planner::{
     config::{
+        endpoint::check_base,
         issuer_handle::{IssuerHandle, IssuerNode},
         node::NodeConfig,
         nodes::Nodes,
@@ -13,6 +14,8 @@ use planner::{
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
+
+use crate::config::issuer_handle;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Handle {
@@ -96,6 +99,21 @@ pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Problems) -> O
         diagnostics.error(IssuerHandle::ATTRIBUTE, "Invalid issuer", detail);
     }
     handle
+}
+
+/// Warns about the values of an external CA. They may be a placeholder, such as `mock_outputs`.
+pub(crate) fn warn(handle: &IssuerHandle) -> Problems {
+    let (mut problems, urls) = (Problems::new(), handle.urls.to_vec());
+    if handle.nodes.known().is_some_and(Vec::is_empty) && !urls.is_empty() {
+        for url in urls {
+            check_base(IssuerHandle::ATTRIBUTE, &url, &mut problems);
+        }
+        if handle.root_fingerprint.as_deref().is_some_and(|text| fingerprint(text).is_none()) {
+            let detail = "Use the SHA-256 that `step certificate fingerprint` prints for the root.";
+            problems.warning(IssuerHandle::ATTRIBUTE, "Invalid root_fingerprint", detail);
+        }
+    }
+    problems
 }
 
 fn parse(handle: &IssuerHandle) -> Option<Handle> {

@@ -5,6 +5,10 @@ use std::{path::PathBuf, time::Duration};
 use reqwest::{Method, StatusCode};
 
 use super::{Error, Release, retries::Retries};
+use formats::{
+    endpoint::{Endpoint, has_scheme},
+    text::word,
+};
 use store::web::{self as http, End};
 
 /// Where archives come from.
@@ -21,8 +25,8 @@ pub(crate) enum Source {
 impl Source {
     /// Reads the `mirror` attribute: a URL, or else a directory.
     pub(crate) fn parse(mirror: &str) -> Self {
-        if mirror.starts_with("https://") || mirror.starts_with("http://") {
-            Self::Mirror(mirror.trim_end_matches('/').to_owned())
+        if Endpoint::split(word(mirror)).is_some() {
+            Self::Mirror(word(mirror).trim_end_matches('/').to_owned())
         } else {
             Self::Directory(PathBuf::from(mirror.strip_prefix("file://").unwrap_or(mirror)))
         }
@@ -31,7 +35,7 @@ impl Source {
     /// Rejects a source whose archives and checksums an attacker could replace in transit.
     pub(super) fn check_transport(&self, release: &Release) -> Result<(), Error> {
         match self {
-            Self::Mirror(base) if base.starts_with("http://") => {
+            Self::Mirror(base) if has_scheme(base, "http") => {
                 Err(Error::Unverified { file: release.file_name(), place: self.url(release) })
             }
             _ => Ok(()),

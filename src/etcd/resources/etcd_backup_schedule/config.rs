@@ -1,13 +1,15 @@
 //! Converts a configuration or a state to the planner's types.
 
+use formats::endpoint::Endpoint;
 use model::{Attr, AttributeName, Model as _, Problems, field::Field, json};
 use planner::{
     backup::{Proxy, Secrets, Storage},
     config::common::{Common, record},
     etcd_backup_schedule::{
-        Cluster, Config, Desired, RehearsalConfig, RetentionConfig, check_schedule,
+        Cluster, Config, Desired, PingConfig, RehearsalConfig, RetentionConfig, check_schedule,
     },
     name::NodeKey,
+    text::word,
 };
 use runtime::diagnostics;
 
@@ -64,6 +66,19 @@ pub(super) fn check(config: &Config) -> Problems {
         let detail = "Set exactly one of cluster, such as etcd_cluster.k8s.cluster, and issuer, \
                       such as etcd_step_ca.main.issuer.";
         problems.error(Config::CLUSTER, "Exactly one of cluster and issuer is required", detail);
+    }
+    // These are write-only, so no state shows whether a value is new.
+    let ping = config.ping.or_default();
+    let urls = [
+        (PingConfig::SUCCESS_URL, ping.success_url),
+        (PingConfig::FAILURE_URL, ping.failure_url),
+        (PingConfig::REHEARSAL_URL, ping.rehearsal_url),
+    ];
+    for (name, url) in urls {
+        if let Some(Err(why)) = url.as_deref().map(word).map(Endpoint::parse) {
+            let detail = format!("{name} is not a valid URL: {why}. Its pings will fail.");
+            problems.warning(Config::PING.member(name), "Invalid URL", detail);
+        }
     }
     let has_passphrase = config.storage.passphrase.known().is_some();
     if (has_passphrase || has_any(&secrets(config))) && config.secrets_version.is_null() {
@@ -163,10 +178,10 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
 /// Secrets of a configuration. Plans and states have none.
 pub(super) fn secrets(config: &Config) -> Secrets {
     let (ping, rehearsal) = (config.ping.or_default(), config.rehearsal.or_default());
-    let url = |url: &Attr<String>| url.as_deref().map(|url| planner::text::word(url).to_owned());
+    let url = |url: &Attr<String>| url.as_deref().map(|url| word(url).to_owned());
     Secrets {
         proxy: config.proxy.known().map(|proxy| Proxy {
-            url: proxy.url.or_default(),
+            url: url(&proxy.url).unwrap_or_default(),
             no_proxy: proxy.no_proxy.or_default(),
         }),
         kms_writing: config.storage.own_kms_key(),
@@ -189,6 +204,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
     if !nodes.is_null() {
         diagnostics.extend(nodes.check());
     }
+    diagnostics.extend(config.storage.near_misses());
     let ca = match &config.issuer {
         // `check` reports that both are missing.
         Attr::Null if cluster.is_null() => None,

@@ -2,9 +2,12 @@
 
 use model::{Model as _, Problem, Problems};
 use planner::{
-    config::common::{Common, record},
+    config::{
+        common::{Common, record},
+        node::check_sans,
+    },
     etcd_client_certificate::{Cluster, Config, Desired},
-    pki::common_name,
+    pki::{common_name, renewal::read_lifetime},
 };
 
 use crate::{
@@ -62,6 +65,9 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
     };
     if known.is_none() {
         common_name::check(config.common_name.as_deref(), diagnostics);
+        check_sans(&Config::SANS.into(), &config.sans.to_vec(), diagnostics);
+        read_lifetime(config.certificate_lifetime.as_deref(), diagnostics);
+        root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
     }
     let desired = known.and_then(|(cluster, issuer)| {
         let mut problems = Problems::default();

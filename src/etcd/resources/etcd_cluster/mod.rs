@@ -38,6 +38,7 @@ use tf_plugin::provider::Change;
 pub(crate) use abandoned::{has_left, is_abandoned, is_being_created, remove_unfinished};
 
 use crate::{
+    config::issuer_handle,
     context::Context,
     on_hosts::{Event, Hosted, Job, Kind, Observer, Read, RunResult, Target, remove_from_hosts},
     remote::facts::Facts,
@@ -93,8 +94,8 @@ impl Kind for EtcdCluster {
     }
 
     fn check_configuration(config: &Config) -> Problems {
-        let mut problems = Problems::new();
-        problems.extend_in(Config::RESTORE, config.restore.or_default().source.check_access_keys());
+        let mut problems = issuer_handle::warn(&config.issuer.or_default());
+        problems.extend_in(Config::RESTORE, config.restore.or_default().check());
         problems
     }
 

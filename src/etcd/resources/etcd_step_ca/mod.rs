@@ -14,6 +14,7 @@ use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use model::{Attr, Problem, Problems};
 use planner::{
+    backup::RestoreConfig,
     etcd_step_ca::{Config, Desired},
     lifecycle::{check::Stage, on_hosts::View},
     name::NodeKey,
@@ -57,7 +58,8 @@ impl Kind for EtcdStepCa {
 
     fn check_configuration(config: &Config) -> Problems {
         let mut problems = Problems::new();
-        problems.extend_in(Config::RESTORE, config.restore.or_default().source.check_access_keys());
+        problems
+            .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
         problems
     }
 

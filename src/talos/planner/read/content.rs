@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::Problems;
+use planning::config::endpoint::check_base;
 
 use super::one_of;
 use crate::{
@@ -80,7 +81,9 @@ pub(super) fn factory(
     let text =
         config.factory_url.as_deref().or(inputs.default_url.as_deref()).unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(text);
-    if url.is_none() {
+    if let Some(url) = &url {
+        check_base(Config::FACTORY_URL, url.as_str(), problems);
+    } else {
         // The URL may contain a password.
         let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
         problems.error(

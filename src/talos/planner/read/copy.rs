@@ -1,5 +1,6 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
+use formats::endpoint::Endpoint;
 use model::{AttributeName, Model, Problems};
 
 use super::{
@@ -102,13 +103,9 @@ fn members(source: &Handle, problems: &mut Problems) {
         );
     };
     if let Some(url) = source.url.known()
-        && !is_url(url)
+        && let Err(why) = Endpoint::parse(url)
     {
-        wrong(
-            Handle::URL,
-            url,
-            "It must start with https:// or http:// and a host, and must not contain whitespace.",
-        );
+        wrong(Handle::URL, url, &format!("It is not a valid URL: {why}."));
     }
     if let Some(oci) = source.oci.known()
         && let Some(fault) = reference::image_error(oci)
@@ -126,15 +123,6 @@ fn members(source: &Handle, problems: &mut Problems) {
     if source.size_bytes.known() == Some(&0) {
         wrong(Handle::SIZE_BYTES, "0", "It must be greater than 0.");
     }
-}
-
-fn is_url(text: &str) -> bool {
-    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
-    let host = rest.and_then(|rest| rest.split('/').next());
-    let has_host = host.is_some_and(|host| {
-        host.starts_with(|letter: char| letter.is_ascii_alphanumeric() || letter == '[')
-    });
-    has_host && !text.contains(|letter: char| letter.is_whitespace() || letter.is_control())
 }
 
 /// Parses an enumerated attribute of `source`. An unknown value was written by hand or by a newer

@@ -28,7 +28,7 @@ impl FromStr for Fingerprint {
 
     /// Accepts either case, with or without colons, as browsers, OpenSSL and Proxmox print it.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bare: String = text.trim().chars().filter(|letter| *letter != ':').collect();
+        let bare = formats::digest::fingerprint(text).ok_or(ParseFingerprintError)?;
         let mut bytes = [0; 32];
         hex::decode_to_slice(&bare, &mut bytes).map_err(|_| ParseFingerprintError)?;
         Ok(Self(bytes))

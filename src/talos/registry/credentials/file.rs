@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, io, path::PathBuf};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use formats::endpoint::Endpoint;
 use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
@@ -156,10 +157,8 @@ fn is_docker_hub(host: &str) -> bool {
 /// Splits an entry's key into host and namespace. Docker writes hosts, or URLs with an API version
 /// in old files. Podman also writes namespaces.
 fn parts(entry: &str) -> (&str, &str) {
-    for scheme in ["https://", "http://"] {
-        if let Some(rest) = entry.strip_prefix(scheme) {
-            return (rest.split('/').next().unwrap_or_default(), "");
-        }
+    if let Some(url) = Endpoint::split(entry) {
+        return (url.authority, "");
     }
     let (host, namespace) = entry.split_once('/').unwrap_or((entry, ""));
     (host, namespace.trim_end_matches('/'))

@@ -6,6 +6,7 @@ mod import;
 mod plan;
 mod read;
 
+use formats::endpoint::Endpoint;
 use model::{Problem, Problems};
 use runtime::{diagnostics::sentence, executor};
 use talos_planner::{
@@ -58,12 +59,10 @@ fn server_id<K: Kind>(values: &K, prior: &K, services: Option<&Services>) -> Opt
     let served = artifact.image.member(|image| &image.url).cloned().or_else(|| {
         let own = artifact.installer.is_null();
         let image = artifact.common.installer_image.known().filter(|_| own)?;
-        Some(format!("//{image}"))
+        Some(format!("https://{image}"))
     });
-    let is_same_factory = served.is_none_or(|served| {
-        let host = served.split_once("//").map_or("", |(_, rest)| rest);
-        host.split('/').next() == Some(url.host())
-    });
+    let is_same_factory = served
+        .is_none_or(|served| Endpoint::split(&served).map(|at| at.authority) == Some(url.host()));
     (now == before && (assigned == now || is_same_factory)).then_some(assigned)
 }
 

@@ -2,6 +2,8 @@
 
 use std::{fmt::Write as _, net::SocketAddr};
 
+use formats::endpoint::Endpoint;
+
 use crate::{
     config::address::{host_port, loopback},
     etcd_cluster::{
@@ -28,7 +30,7 @@ pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> 
     let (member, proxy) = (names::unit(&desired.name, key), names::proxy_unit(&desired.name, key));
     let mut routes = String::new();
     for (other, former) in &desired.change.former_places {
-        let from = former.peer_url.trim_start_matches("https://");
+        let from = Endpoint::split(&former.peer_url).map_or("", |url| url.authority);
         let new = host_port(&desired.nodes[other].advertise, desired.peer_port);
         let to = if has_lost_address(state, other) { &new } else { from };
         let _ = write!(routes, " {from}={to}");

@@ -68,11 +68,9 @@ fn check_pins(
             continue;
         };
         if !is_sha256(pin) {
-            problems.error(
-                place,
-                "Invalid SHA-256",
-                format!("\"{pin}\" is not a SHA-256 checksum. Use 64 hexadecimal digits."),
-            );
+            let detail = format!("\"{pin}\" is not a SHA-256 checksum. Use 64 hexadecimal digits.");
+            let hint = formats::digest::fingerprint(pin).map(|pin| format!("Write \"{pin}\"."));
+            problems.error(place, "Invalid SHA-256", detail).hint(hint.unwrap_or_default());
         } else if let Some(known) = archives.known(&release)
             && !known.sha256.eq_ignore_ascii_case(pin)
         {

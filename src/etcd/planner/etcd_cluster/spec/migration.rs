@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use formats::endpoint::{Endpoint, has_scheme};
 use model::Problems;
+use planning::config::endpoint::check_base;
 
 use super::config::Config;
 use crate::config::address;
@@ -27,7 +29,7 @@ impl Migration {
     /// Whether the old members have no TLS. They cannot send a snapshot to a peer URL with TLS, so
     /// the new members use none between peers either.
     pub fn is_plaintext(&self) -> bool {
-        self.endpoints.iter().any(|url| url.starts_with("http://"))
+        self.endpoints.iter().any(|url| has_scheme(url, "http"))
     }
 
     /// Whether members accept every certificate of their CA. Those of the old members and their
@@ -39,6 +41,9 @@ impl Migration {
 
 /// Validates `join_endpoints`.
 pub(super) fn check_endpoints(endpoints: &[String], problems: &mut Problems) {
+    for url in endpoints.iter().filter(|url| scheme(url).is_some()) {
+        check_base(Config::JOIN_ENDPOINTS, url, problems);
+    }
     let mut invalid = |detail: String| {
         problems.error(Config::JOIN_ENDPOINTS, "Invalid join_endpoints", detail);
     };
@@ -63,14 +68,11 @@ pub(super) fn check_endpoints(endpoints: &[String], problems: &mut Problems) {
 
 /// The scheme of a URL that consists of a scheme, a usable host and a port.
 fn scheme(url: &str) -> Option<&str> {
-    let (scheme, rest) = url.split_once("://")?;
-    let (host, port) = rest.rsplit_once(':')?;
-    let port = port.parse::<u16>().ok().filter(|port| *port > 0)?;
-    let host = host.trim_start_matches('[').trim_end_matches(']');
+    let Endpoint { scheme, authority, host, port, rest } = Endpoint::split(url)?;
     let is_usable = match host.parse() {
         Ok(ip) => address::unusable(ip).is_none(),
         Err(_) => address::is_name(host) && host != "localhost",
     };
-    let is_canonical = address::host_port(host, port) == rest;
-    (matches!(scheme, "http" | "https") && is_usable && is_canonical).then_some(scheme)
+    let is_canonical = address::host_port(host, port.filter(|port| *port > 0)?) == authority;
+    (rest.is_empty() && is_usable && is_canonical).then_some(scheme)
 }

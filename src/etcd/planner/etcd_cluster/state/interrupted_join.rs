@@ -6,7 +6,10 @@
 //! does not have the new URL either. Removals are recorded too, which distinguishes an interrupted
 //! scale-down from a split brain.
 
+use formats::endpoint::Endpoint;
+
 use crate::{
+    config::address,
     etcd_cluster::{
         change::{Desired, former::Former},
         state::{cluster::ClusterState, inputs::manifest::Manifest},
@@ -66,12 +69,12 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
     let peer_url = member.peer_urls.first()?;
     let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
-    let (host, _) = peer_url.strip_prefix("https://")?.rsplit_once(':')?;
+    let host = Endpoint::split(peer_url).filter(|url| url.scheme == "https")?.host;
     Some(Former {
         key,
         host: host.to_owned(),
         peer_url: peer_url.clone(),
-        client_url: format!("https://{host}:{}", state.desired.client_port),
+        client_url: address::https(host, state.desired.client_port),
         is_live: state.hosts().any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })

@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use formats::endpoint::has_scheme;
 use model::Problem;
 
 use crate::{
-    config::node::Node,
+    config::{address, node::Node},
     etcd_cluster::{
         change::Desired,
         refusal::BY_SNAPSHOT,
@@ -23,16 +24,16 @@ pub(crate) const BY_JOINING: &str = "Replace its members without downtime instea
 
 /// The hint for a member whose TLS settings rule out a takeover in place. Some rule out a join too.
 pub(crate) fn other_route(options: &Values) -> String {
-    let has = |option, scheme| urls(options, option).any(|url| url.starts_with(scheme));
+    let has = |option, scheme| urls(options, option).any(|url| has_scheme(url, scheme));
     let clients = "advertise-client-urls";
-    let can_join = if has(PEER_URLS, "https:") {
+    let can_join = if has(PEER_URLS, "https") {
         let is_generated = |side| {
             is_enabled(options, &format!("{side}auto-tls"))
                 && !options.contains_key(&format!("{side}cert-file"))
         };
-        has(clients, "https:") && !is_generated("") && !is_generated("peer-")
+        has(clients, "https") && !is_generated("") && !is_generated("peer-")
     } else {
-        has(clients, "http:") || !has(clients, "https:")
+        has(clients, "http") || !has(clients, "https")
     };
     if can_join {
         return BY_JOINING.to_owned();
@@ -85,7 +86,7 @@ impl Origin {
         let advertises =
             |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
         if !advertises(&url) {
-            if advertises(&url.replace("https:", "http:")) {
+            if advertises(&address::http(&node.advertise, desired.client_port)) {
                 return refuse("the member serves its clients without TLS", other_route(options));
             }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
+use formats::endpoint::Endpoint;
 use model::Problems;
 
 use crate::{
@@ -84,15 +85,15 @@ pub(super) fn find(
 
 /// The URLs under which a listener is reached: a wildcard stands for each address of the host.
 fn served_urls(url: &str, host: &HostFacts) -> Vec<String> {
-    let url = url.replace("//localhost:", "//127.0.0.1:");
-    match parse(&url) {
+    match parse(url) {
         Some((scheme, socket)) if socket.ip().is_unspecified() => {
             let addresses = host.addresses.iter().filter_map(|address| address.parse().ok());
             addresses
                 .map(|address| format!("{scheme}://{}", SocketAddr::new(address, socket.port())))
                 .collect()
         }
-        _ => vec![url.clone()],
+        Some((scheme, socket)) => vec![format!("{scheme}://{socket}")],
+        None => vec![url.to_owned()],
     }
 }
 
@@ -107,8 +108,7 @@ fn covers(listener: &str, url: &str) -> bool {
 }
 
 fn parse(url: &str) -> Option<(&str, SocketAddr)> {
-    let (scheme, authority) = url.split_once("://")?;
-    Some((scheme, authority.parse().ok()?))
+    Endpoint::split(url).and_then(|url| Some((url.scheme, url.socket()?)))
 }
 
 /// Refuses losses that the configuration does not acknowledge.

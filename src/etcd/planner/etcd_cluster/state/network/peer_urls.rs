@@ -1,5 +1,7 @@
 //! Members whose peer URL or names differ from the configured ones.
 
+use formats::endpoint::Endpoint;
+
 use crate::{
     etcd_cluster::{
         state::{cluster::ClusterState, inputs::membership::Standing},
@@ -13,8 +15,8 @@ use crate::{
 /// replaced immediately before its restart. If all were replaced at once, members would reject any
 /// peer that reconnects.
 pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    fn host(url: &str) -> Option<&str> {
-        url.rsplit_once(':').map(|(host, _)| host)
+    fn host(url: &str) -> Option<(&str, &str)> {
+        Endpoint::split(url).map(|url| (url.scheme, url.host))
     }
     let desired = state.desired;
     let node = &desired.nodes[key];

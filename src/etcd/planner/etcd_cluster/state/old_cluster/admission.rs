@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{etcd_request::Minor, role::ROOT_USER};
+use formats::{endpoint::has_scheme, etcd_request::Minor, role::ROOT_USER};
 
 use crate::{
     etcd_cluster::{
@@ -269,7 +269,7 @@ fn mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option
     let is_plaintext = state.desired.migration.is_plaintext();
     let differs = |member: &&&MemberFact| {
         let mut urls = member.peer_urls.iter();
-        urls.any(|url| url.starts_with("http://") != is_plaintext)
+        urls.any(|url| has_scheme(url, "http") != is_plaintext)
     };
     old.iter().find(differs).map(|member| {
         format!(

@@ -132,7 +132,8 @@ fn lost_options_block_converging_until_they_are_accepted() {
     let (before, mut observed) = adopted();
     let host = host_mut(&mut observed, "1");
     host.addresses.push("10.0.9.9".to_owned());
-    host.processes.get_or_insert_default()[0].configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
+    let process = &mut host.processes.get_or_insert_default()[0];
+    process.configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
         listen-client-urls: https://0.0.0.0:2379,https://localhost:2379,http://127.0.0.1:4001\n";
     // Without a second address, a wildcard serves nothing more.
     host_mut(&mut observed, "2").processes.get_or_insert_default()[0].configuration +=

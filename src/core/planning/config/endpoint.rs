@@ -1,0 +1,29 @@
+//! Validates URLs. Earlier releases accepted many that are wrong, so most of these problems are
+//! errors only if the value is new.
+
+use formats::{
+    endpoint::{Endpoint, InvalidUrl},
+    text::word,
+};
+use model::{Path, Problems};
+
+const SUMMARY: &str = "Invalid URL";
+
+/// Refuses what no release has accepted as the endpoint of a service.
+pub fn check_form(place: impl Into<Path>, url: &str, problems: &mut Problems) {
+    if let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(word(url)) {
+        let detail = format!("{url:?} is not a valid URL: {why}.");
+        problems.error(place, SUMMARY, detail).hint("Use the form https://minio.example:9000.");
+    }
+}
+
+/// Reports a URL to which no path can be appended.
+pub fn check_base(place: impl Into<Path>, url: &str, problems: &mut Problems) {
+    let why = match Endpoint::parse(url) {
+        Ok(url) if url.rest.contains(['?', '#']) => "it has a query or a fragment".to_owned(),
+        Ok(_) => return,
+        Err(why) => why.to_string(),
+    };
+    let shown = url.split('?').next().unwrap_or_default();
+    problems.error_if_new(place, SUMMARY, format!("{shown:?} is not a valid URL: {why}."));
+}

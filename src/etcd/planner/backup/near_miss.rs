@@ -1,0 +1,62 @@
+//! Storage settings that are almost right. An upload with them may even succeed, while no listing
+//! finds the backup.
+//!
+//! They are never corrected, because backups may exist under that spelling. For the same reason,
+//! whatever only reads backups warns about them, and refuses none.
+
+use formats::{endpoint::Endpoint, text::word};
+use model::{Attr, Problems};
+use planning::config::endpoint::check_base;
+
+use super::{keys::Keys, s3::S3Place, storage::Storage};
+
+/// Checks the known values of an `s3` block and of the `kms_endpoint` beside it.
+pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Problems {
+    let (mut problems, place) = (Problems::new(), Storage::S3.member(S3Place::ENDPOINT));
+    if let Some(url) = kms_endpoint.as_deref() {
+        check_base(Keys::KMS_ENDPOINT, word(url), &mut problems);
+    }
+    if let Some(url) = s3.endpoint.as_deref().map(word) {
+        check_base(place.clone(), url, &mut problems);
+        if let Some(right) = s3.bucket.as_deref().and_then(|name| without_bucket(url, word(name))) {
+            let detail = format!(
+                "Each request adds the name of the bucket again, so backups cannot be listed. \
+                 Write \"{right}\". {KEEP}"
+            );
+            problems.error_if_new(place, "The endpoint includes the bucket", detail);
+        }
+    }
+    let prefix = word(s3.prefix.as_deref().unwrap_or_default());
+    let (dots, names): (Vec<_>, Vec<_>) =
+        prefix.split('/').partition(|part| matches!(*part, "." | ".."));
+    if let Some(dots) = dots.first() {
+        let detail = format!(
+            "An object key is not a file path: some stores keep the \"{dots}\" in \"{prefix}\", \
+             and others drop or reject it. Write \"{}\". {KEEP}",
+            names.join("/")
+        );
+        problems.error_if_new(Storage::S3.member(S3Place::PREFIX), "Invalid prefix", detail);
+    }
+    problems
+}
+
+const KEEP: &str = "Backups that exist are not moved, so a restore of them needs the old value.";
+
+/// The URL of the service, if `url` is that of the bucket.
+fn without_bucket(url: &str, bucket: &str) -> Option<String> {
+    let Endpoint { scheme, authority, rest, .. } = Endpoint::split(url)?;
+    if let Some(path) = rest.trim_end_matches('/').strip_suffix(&format!("/{bucket}")) {
+        return Some(format!("{scheme}://{authority}{path}"));
+    }
+    // Elsewhere, a host may have the name of a bucket by chance.
+    let service = authority.strip_prefix(&format!("{bucket}."))?;
+    let is_amazon = service.starts_with("s3") && service.ends_with(".amazonaws.com");
+    is_amazon.then(|| format!("{scheme}://{service}"))
+}
+
+impl Storage {
+    /// See [`near_misses`].
+    pub fn near_misses(&self) -> Problems {
+        near_misses(&self.s3.or_default().place, &self.keys.kms_endpoint)
+    }
+}
