@@ -1,8 +1,25 @@
-//! Which cluster a state, a host or a backup belongs to (ADR 42).
+//! Cluster identity: which cluster a state, a host or a backup belongs to (ADR 42).
 //!
-//! A recovery keeps the cluster's ID, so the ID alone cannot distinguish the recovered cluster from
-//! the lost one whose hosts return. For example, `0af` is lost and recovered as `0afr2`. A host
-//! that still has `0af` is then [`Relation::Earlier`]: it lacks every write since the recovery.
+//! A name does not tell, because a drill or a second state can use it too. So a creation generates
+//! an ID. A recovery with the state keeps that ID, so that certificates and dependent resources
+//! stay valid. But the lost hosts can return, with the same ID, their old data and their timers,
+//! and with a quorum of their own. The identity is therefore the ID and an *incarnation*. A
+//! recovery on new hosts and a forced new cluster raise the incarnation. A restore in place does
+//! not. A recovery without the state creates a cluster with another ID, which fences nothing.
+//!
+//! For example, `0af` on the hosts A is lost, and recovered on the hosts B as `0afr2`. Then A
+//! returns. It is [`Relation::Earlier`], because it lacks every write since the recovery:
+//!
+//! - A plan that sets `nodes` back to A is refused, with the `etcd-node leave` command that empties
+//!   each host. Once they are empty, the cluster can move there as to any new hosts.
+//! - B writes its backups as `0afr2`, and puts a marker of that name into the bucket. The timers on
+//!   A list the markers before each run, find a later one, and stop uploading and deleting. If they
+//!   cannot list them, they upload, but delete nothing.
+//! - Whatever A has uploaded since the start of `0afr2` is never `latest`.
+//! - Nothing stops A from serving its old data to clients that still reach it.
+//!
+//! A single host that was replaced has the current identity. Its timers stop for another reason:
+//! they act only while the member on their own host completes a linearizable read.
 
 use std::{cmp::Ordering, fmt};
 

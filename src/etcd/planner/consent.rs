@@ -1,7 +1,27 @@
-//! The disruptions that a plan announced, and that its apply may therefore cause.
+//! Consent: the disruptions that a plan announced, and that its apply may therefore cause.
 //!
-//! They travel from plan to apply in the private state, as data: the wording of `change_plan`
-//! decides nothing.
+//! An apply does not replay its plan. It observes the cluster and plans again before each wave,
+//! because a saved plan can be hours old. Without a limit, an approved change of a timer could turn
+//! into the removal of a member.
+//!
+//! So the plan passes each disruptive step to its apply as a grant: its kind, its node, its target,
+//! and the number of further failures that the cluster tolerates meanwhile. Grants travel in the
+//! private state, and the wording of `change_plan` decides nothing. Other steps, such as writing a
+//! file or starting a stopped member, need no grant. Neither does a creation.
+//!
+//! For example, a plan restarts five healthy members, and promises that each restart tolerates one
+//! more failure. Before the apply:
+//!
+//! - The leader changes. The apply proceeds, because grants have no order.
+//! - Member 5 is stopped. The apply starts it, and proceeds.
+//! - The host of member 5 goes down. A restart would keep the quorum, but tolerate no failure, so
+//!   the apply fails without one. A new plan announces the lower tolerance, and can be applied.
+//! - Member 5 loses its data. Its replacement has no grant, so the apply fails and asks for a new
+//!   plan.
+//!
+//! A grant never overrides quorum safety, and a healthier cluster needs no new one. If inputs are
+//! unknown, the grants are those of the plan that Core repeats during the apply. No operator
+//! reviews that one, so the first plan warns.
 
 use serde::{Deserialize, Serialize};
 

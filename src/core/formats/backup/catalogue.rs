@@ -1,4 +1,30 @@
-//! What can be restored from the folders of a cluster's name in a store.
+//! The catalogue: what can be restored from the folders of a cluster's name in a store.
+//!
+//! The newest object is not always the right one. Production, a drill under the same name, and lost
+//! hosts that have returned all write to one folder. Restores, `etcd_backups` and the CLI therefore
+//! choose through this type, from the same listings.
+//!
+//! All that one [`ClusterIdentity`] has written is a *history*. The [`Lineage`] of a cluster is its
+//! own incarnations and the clusters that it was restored from. A history starts at its marker or
+//! its first snapshot, and that ends the earlier ones. For example:
+//!
+//! | Time | Snapshot of | Note |
+//! |---|---|---|
+//! | 10:00 | `a` | |
+//! | 11:00 | `ar2` | `a` was lost, and recovered with a marker |
+//! | 12:00 | `a` | A lost host with an old helper has returned |
+//! | 13:00 | `d` | A drill |
+//!
+//! - With the state of `ar2`, `latest` is the snapshot of 11:00 with its deltas. A restore to 10:30
+//!   uses the snapshot of 10:00 and the deltas of `a`.
+//! - With an outdated state of `a`, `latest` is refused, because a later incarnation has backups.
+//! - Without a state, it is refused, because either `a` or `d` could be meant.
+//! - If the marker of `ar2` is deleted, it is refused too: `a` has outlived that recovery, which
+//!   may have been abandoned.
+//!
+//! A refusal lists the choices, and a snapshot that `restore.from` names is taken from any history.
+//! `latest` skips a snapshot without a manifest, one that is dated in the future, and one that was
+//! taken without quorum if an earlier backup of its history has a higher revision.
 
 mod histories;
 mod remarks;

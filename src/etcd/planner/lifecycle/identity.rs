@@ -1,4 +1,29 @@
-//! Which machine is behind a node.
+//! Node identity: which machine is behind a node.
+//!
+//! A node's key identifies its member for life, but `host` is only a route. A new `host` may lead
+//! to the same machine, an empty one, or a copy. If we took a new address for a new machine, the
+//! clean-up of the "previous" host would remove the only data. If we took a copy for the original,
+//! two members would share an ID and a key.
+//!
+//! So a plan and its apply both probe each node whose route or `machine` changes. They compare the
+//! node key in the machine's manifest, and its `/etc/machine-id`, with what the last refresh has
+//! stored. For example, the `host` of node 2 changes from 10.0.1.12 to 10.0.2.12:
+//!
+//! | Found at 10.0.2.12 | Identity | Result |
+//! |---|---|---|
+//! | Node 2 with the known machine ID | `Readdressed` | Same member and data, new URLs |
+//! | The same, and another machine with it at 10.0.1.12 | `Cloned` | Refused |
+//! | No manifest | `New` | The member is replaced |
+//! | The manifest of node 3 | `Foreign` | Refused |
+//! | No answer | `Unknown` | A warning; the apply probes again |
+//!
+//! An empty machine under an unchanged `host` is `Rebuilt` if the configuration announces it with
+//! another `machine` or `host_key`. Its member is removed, and rejoins with a new ID. Without that
+//! announcement, its new SSH host key fails the plan. [`Meaning`] has the table for the settings.
+//!
+//! Core replaces machines before it updates the resources on them. So if `host` or `machine` is
+//! known only after apply, the plan assumes that the machine will be destroyed. It is refused if a
+//! cluster would lose its quorum that way, or a CA the last copy of its keys.
 
 use model::Problems;
 

@@ -1,4 +1,27 @@
-//! Whether a state is current, and what one that is behind may do (ADR 33).
+//! Generations: whether a state is current, and what one that is behind may do (ADR 33).
+//!
+//! An old copy of a state, or one whose last apply was not saved, describes hosts as they no longer
+//! are. Its plan would call the newer apply drift and undo it, for example by removing a member or
+//! by readmitting a client. Locks do not prevent that, because the two runs do not overlap.
+//!
+//! So each completed update that reaches the hosts raises `generation`. It stores the number in the
+//! state and on the hosts, there with a digest of its configuration. A state is behind if any
+//! reachable host has a higher number for its ID. A refresh never raises the state's number, and a
+//! failed apply raises neither.
+//!
+//! For example, an apply grows a cluster from three nodes to five, as generation 2. Then a copy of
+//! the state with generation 1 is used:
+//!
+//! - With the configuration of five nodes, the digests match. The apply finds nothing to change,
+//!   and the state catches up.
+//! - With the configuration of three nodes, the plan is refused, and so is a destroy.
+//!
+//! Had that apply changed only a cluster's patch version, tuning, or the trigger of a restart or a
+//! renewal, the copy could revert it, with a warning. Those put no data and no access at risk.
+//!
+//! A state without a number, from a release before 0.4.0, is taken as current. An import takes the
+//! number of the hosts. If no host in a cluster's state has the cluster any more, there is no
+//! number to compare, and the plan asks the CA's register whether it has moved.
 
 use model::{Path, Problems};
 

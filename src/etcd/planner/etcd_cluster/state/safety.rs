@@ -1,4 +1,31 @@
-//! Decides whether a voter may be disrupted. Unknown health counts as unhealthy.
+//! Quorum safety: whether a voter may be disrupted or removed.
+//!
+//! etcd accepts writes while more than half of the voters in its member list work. A restart, a
+//! stop or a defragmentation takes one away, and we decide from observations that are already old.
+//! Two restarts that each look safe in the same observation can lose the quorum together. So an
+//! apply disrupts one voter at a time, and observes the cluster again before the next. This limits
+//! our disruptions, and not the number of members that are down.
+//!
+//! A voter may be disrupted if:
+//!
+//! - the *other* healthy voters are a quorum of the whole member list. A member is healthy if it
+//!   follows a leader and has just completed a linearizable read. A learner does not count, and
+//!   neither does a node whose host is unreachable, although its member may be serving;
+//! - a healthy member has reported the member list and the alarms;
+//! - all healthy members report the same cluster and leader, and there is no CORRUPT alarm.
+//!
+//! For example, five voters need three. If node 5 is unreachable, node 1 may restart, because 2, 3
+//! and 4 remain. Node 2 follows once node 1 is healthy again. If node 4 fails meanwhile, only 1 and
+//! 3 would remain, so node 2 is not touched and the apply fails. Of three voters with one down,
+//! neither of the others may restart. Starting a stopped member disrupts nothing, so a plan does
+//! that first, and then counts on it.
+//!
+//! A removal shrinks the list, so the healthy voters that remain must be a quorum of the shorter
+//! one. Of three with one dead, the dead one may be removed, and a healthy one may not.
+//!
+//! Where the rule can never hold, the plan announces an outage instead: for a single member, a
+//! restore, and a CA rotation with a bare quorum. Two voters are otherwise never restarted. `lint`
+//! states these rules a second time, and checks every wave against them.
 
 use std::collections::BTreeSet;
 
@@ -23,8 +50,7 @@ use crate::{
 /// observation.
 ///
 /// # Errors
-/// [`Unsafe`] with the reason. At most one voter may be down, because two facts that are each old
-/// would otherwise add up to a lost quorum.
+/// [`Unsafe`] with the reason, such as that the other healthy voters are no quorum.
 pub(crate) fn may_disrupt(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
     match may_disrupt_now(state, node) {
         Err(_) if may_disrupt_later(state, node) => Ok(()),

@@ -1,4 +1,26 @@
-//! The lock that keeps two runs from changing a resource at once.
+//! Locks: how two runs are kept from changing a resource at once.
+//!
+//! Each of two applies could find three healthy members, and restart another one. The lock of a
+//! Terraform backend does not help with a second state or with `etcd-node drain`. A lock in etcd
+//! would be unavailable just when the cluster needs a repair.
+//!
+//! So each host has an `flock` for each resource, which the helper of a run holds. It ends with
+//! that helper, seconds after a killed run has lost its connection, and never needs to be broken. A
+//! run must get the lock on *every* host that it reaches, and those must be a majority, so that any
+//! two runs meet on some host. Plans and refreshes take no lock.
+//!
+//! For example, run A reaches the hosts 1 and 2, and run B the hosts 2 and 3. Both ask all hosts at
+//! once, and A wins on 2. B releases 3, and then waits for each host in the order of the machine
+//! IDs, which rules out a deadlock. If A takes longer than 20 seconds, B fails before its first
+//! step, and names A. A run that reaches only host 3 fails at once. A drained host holds the locks
+//! of its clusters, so no apply changes them until the drain ends.
+//!
+//! A broken connection releases a lock unnoticed. So a run renews its locks before each wave, and
+//! relies only on an observation that it made while it held them.
+//!
+//! Three cases need fewer hosts. An unreachable host does not count if its member was removed, or
+//! if a forced new cluster declares it lost. A CA needs only its active node, so that it can fail
+//! over. A destroy locks whichever hosts it reaches.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

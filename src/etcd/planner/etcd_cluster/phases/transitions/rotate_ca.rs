@@ -1,11 +1,31 @@
-//! Rotates the CA without downtime.
+//! CA rotation: moves a cluster to another `issuer` while it keeps serving (ADR 16).
 //!
-//! A member reads its trusted roots at startup, and its certificates at each handshake. All members
-//! therefore first trust both CAs, then get certificates from the new one, and finally trust only
-//! the new one. The old CA is never contacted, because it may be lost.
+//! A member reads its trusted roots only at startup, but its certificates at each handshake. A
+//! certificate from the new CA would therefore take effect at once, and every peer would reject it.
+//! So a change from the CA `main` to `next` has three stages:
 //!
-//! With `trusted_roots`, the user performs the first and last stage in separate applies, and
-//! migrates clients in between.
+//! | Stage | `trusted-ca-file` | Certificates from | Restart |
+//! |---|---|---|---|
+//! | 1 | `main-next-roots.crt` | `main` | One member at a time |
+//! | 2 | `main-next-roots.crt` | `next` | None |
+//! | 3 | `next-root_ca.crt` | `next` | One member at a time |
+//!
+//! `main` may be lost, so it signs nothing, and its root is read from the members' hosts. No record
+//! holds the stage: `progress` derives it from each member's configuration file, its pending
+//! restart and its certificates. For example, an apply is killed in stage 1 after the restart of
+//! node 1. The next one restarts the nodes 2 and 3, and only then issues a certificate.
+//!
+//! No member can join before the end, because the others would reject it. So the rotation must make
+//! do with the members that it has:
+//!
+//! - An unreachable host is skipped, and the first apply after its return repairs it. If the others
+//!   report that its member still serves, the apply is refused instead.
+//! - If only a bare quorum remains, such as two of three, each restart is a short outage.
+//! - If fewer than a quorum have intact, unexpired certificates, all get new ones and restart
+//!   together. The plan announces either outage.
+//!
+//! From stage 2, clients that trust only `main` reject the members. With `trusted_roots`, the user
+//! runs each stage as an apply of its own, and migrates the clients in between.
 
 mod progress;
 
