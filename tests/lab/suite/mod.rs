@@ -117,7 +117,7 @@ impl Test<'_> {
 }
 
 fn start(program: &TestProgram, arguments: &[&str]) -> Command {
-    let mut command = command::command(&[program.binary.as_os_str()]);
+    let mut command = output::tied(&program.binary);
     // As `cargo test` runs it.
     command
         .args(arguments)

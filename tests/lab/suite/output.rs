@@ -1,6 +1,7 @@
 //! The output of test binaries.
 
 use std::io::{self, Read, Seek};
+use std::path::Path;
 use std::process::{Command, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,6 +10,14 @@ use super::{Finished, Verdict};
 use crate::process::Process;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A command that is killed when the thread that starts it ends, so that no test outlives a runner
+/// that was sent a signal. Without util-linux, only Ctrl-C reaches it.
+pub(super) fn tied(binary: &Path) -> Command {
+    const SETPRIV: &str = "/usr/bin/setpriv";
+    let argv = [SETPRIV.as_ref(), "--pdeathsig=KILL".as_ref(), binary.as_os_str()];
+    crate::command::command(if Path::new(SETPRIV).exists() { &argv } else { &argv[2..] })
+}
 
 /// Runs a command and returns its standard output and standard error as one text. With `streams`,
 /// both go to this process's standard error instead. After `timeout`, it is killed with its
@@ -80,6 +89,21 @@ mod tests {
         let (status, text) = capture(hung, false, Duration::from_secs(3)).expect("it starts");
         assert_eq!(status, None);
         assert_eq!(Process::of(text.trim().parse().expect("a process ID")), None);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_test_ends_with_its_runner() {
+        use std::{os::unix::process::ExitStatusExt as _, process::Stdio};
+
+        let runner = thread::spawn(|| {
+            let mut test = tied(Path::new("sh"));
+            let mut child =
+                test.args(["-c", "echo; exec sleep 20"]).stdout(Stdio::piped()).spawn()?;
+            child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).map(|()| child)
+        });
+        let mut test = runner.join().expect("no panic").expect("it starts");
+        assert_eq!(test.wait().expect("it ends").signal(), Some(9));
     }
 
     #[test]
