@@ -453,7 +453,7 @@ impl World {
     }
 
     pub(crate) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
-        if self.unit(key).is_up {
+        if self.unit(key).is_up || self.now_ms < self.unit(key).stops_at_ms {
             return failed(Kind::InvalidRequest, "the unit is not stopped");
         }
         if let Some(Data { member_id, .. }) = self.hosts[key].data

@@ -136,7 +136,8 @@ impl World {
             self.host(key).prepared = Some(snapshot);
             return Ok(true);
         }
-        if host.units.get(&request.unit).is_some_and(|unit| unit.is_up) {
+        let unit = host.units.get(&request.unit);
+        if unit.is_some_and(|unit| unit.is_up || self.now_ms < unit.stops_at_ms) {
             return failed(Kind::InvalidRequest, "the unit is not stopped");
         }
         if host.data.is_some() {
