@@ -21,8 +21,8 @@ pub const DRAIN_UNIT: &str = "etcd-node-drain.service";
 /// The drop-in below `/run` that keeps a drained member from starting.
 pub const DRAIN_DROP_IN: &str = "zz-etcd-node-drain.conf";
 
-/// The command that ends a drain. The helper is not on the `PATH`.
-pub const RESUME_COMMAND: &str = "/opt/etcd-node/current/etcd-node resume";
+/// The helper that timers and operators run. It is not on the `PATH`.
+pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
 
 /// The end of the path of a member's configuration file.
 pub const CONFIGURATION_SUFFIX: &str = "-conf.yaml";

@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -53,6 +53,7 @@ impl Route {
     }
 }
 
+#[derive(Clone)]
 struct Failure {
     error: Error,
     at: Instant,
@@ -61,31 +62,31 @@ struct Failure {
 }
 
 #[derive(Default)]
-pub(crate) struct Reachability {
-    failures: Mutex<HashMap<Route, Failure>>,
+struct Record {
+    failure: Option<Failure>,
     /// The start of the first attempt without a result. It is in progress, or was cancelled.
-    pending: Mutex<HashMap<Route, Instant>>,
+    pending: Option<Instant>,
 }
 
-impl Reachability {
-    fn routes(&self) -> MutexGuard<'_, HashMap<Route, Failure>> {
-        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+#[derive(Default)]
+pub(crate) struct Reachability(Mutex<HashMap<Route, Record>>);
 
-    fn pending(&self) -> MutexGuard<'_, HashMap<Route, Instant>> {
-        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-        pending.retain(|_, since| since.elapsed() < REMEMBERED);
-        pending
+impl Reachability {
+    fn with<T>(&self, target: &SshTarget, access: impl FnOnce(&mut Record) -> T) -> T {
+        let mut routes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let record = routes.entry(Route::of(target)).or_default();
+        record.pending.take_if(|since| since.elapsed() >= REMEMBERED);
+        access(record)
     }
 
     /// Records the start of an attempt.
     pub(crate) fn begin(&self, target: &SshTarget) {
-        self.pending().entry(Route::of(target)).or_insert_with(Instant::now);
+        self.with(target, |record| *record.pending.get_or_insert_with(Instant::now));
     }
 
     /// Whether the route has just failed, or has left attempts without a result for `limit`.
     pub(crate) fn is_overdue(&self, target: &SshTarget, limit: Duration) -> bool {
-        let since = self.pending().get(&Route::of(target)).copied();
+        let since = self.with(target, |record| record.pending);
         self.has_failed(target) || since.is_some_and(|since| since.elapsed() >= limit)
     }
 
@@ -96,8 +97,7 @@ impl Reachability {
         patience: Patience,
         requested_at: Instant,
     ) -> Option<Error> {
-        let routes = self.routes();
-        let failure = routes.get(&Route::of(target))?;
+        let failure = self.with(target, |record| record.failure.clone())?;
         let at = if patience.is_brief() { failure.at } else { failure.full_at? };
         let is_reused = match patience {
             Patience::Full => false,
@@ -105,25 +105,21 @@ impl Reachability {
             Patience::FullOnce => at.elapsed() < REMEMBERED && failure.at.elapsed() < RECENT,
             Patience::BriefOnce => at.elapsed() < REMEMBERED,
         };
-        is_reused.then(|| failure.error.clone())
+        is_reused.then_some(failure.error)
     }
 
     /// Records the result of an attempt. Any answer, also a refusal, shows that the route works.
     pub(crate) fn record(&self, target: &SshTarget, error: Option<&Error>, is_full: bool) {
-        let route = Route::of(target);
-        self.pending().remove(&route);
-        let mut routes = self.routes();
-        let before = routes.remove(&route);
-        if let Some(error) = error.filter(|error| error.is_unanswered()) {
-            let at = Instant::now();
+        let (at, error) = (Instant::now(), error.filter(|error| error.is_unanswered()).cloned());
+        self.with(target, |record| {
+            let before = std::mem::take(record).failure;
             let full_at = if is_full { Some(at) } else { before.and_then(|before| before.full_at) };
-            routes.insert(route, Failure { error: error.clone(), at, full_at });
-        }
+            record.failure = error.map(|error| Failure { error, at, full_at });
+        });
     }
 
     pub(crate) fn has_failed(&self, target: &SshTarget) -> bool {
-        let routes = self.routes();
-        routes.get(&Route::of(target)).is_some_and(|failure| failure.at.elapsed() < REMEMBERED)
+        self.failure(target, Patience::BriefOnce, Instant::now()).is_some()
     }
 }
 

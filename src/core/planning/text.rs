@@ -1,5 +1,8 @@
 //! Fragments of messages.
 
+/// Ends a hint that has `ADDRESS` in a command. Core does not send the address to a provider.
+pub const ADDRESS: &str = "ADDRESS stands for this resource's address, which is printed above.";
+
 /// Capitalizes a fragment and ends it with a period.
 pub fn sentence(fragment: &str) -> String {
     let mut letters = fragment.trim().chars();

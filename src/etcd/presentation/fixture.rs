@@ -113,7 +113,7 @@ pub(crate) fn fleet(clusters: Vec<Cluster>) -> Fleet {
         id: String::new(),
         health: Health::Ready,
         host: "10.0.1.10".to_owned(),
-        consumers: vec!["k8s".to_owned()],
+        consumers: Some(vec!["k8s".to_owned()]),
         expires_at: Some(Timestamp(NOW.0 + 3650 * DAY_MS)),
         problems: Vec::new(),
     };

@@ -65,7 +65,7 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
             Cell::Health(authority.health),
             authority.name.as_str().into(),
             authority.host.as_str().into(),
-            text_or(authority.expires_at.map(|_| authority.consumers.len().to_string()), "unknown"),
+            text_or(authority.consumers.as_ref().map(|names| names.len().to_string()), "unknown"),
             text_or(authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)), "unknown"),
         ]
     };

@@ -1,8 +1,11 @@
 //! The text output of `status` and `doctor`.
 
-use planner::etcd_status::{
-    Action, Cluster, Finding, Fleet, Symptom, Timestamp,
-    units::{ago, size, until},
+use planner::{
+    etcd_cluster::names::TIMER_HELPER,
+    etcd_status::{
+        Action, Cluster, Finding, Fleet, Symptom, Timestamp,
+        units::{ago, size, until},
+    },
 };
 
 pub use crate::grid::Style;
@@ -70,8 +73,15 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
     sections.join("\n")
 }
 
-/// The findings of `doctor`, each followed by its commands. `cli` is `tofu` or `terraform`.
-pub fn diagnosis(cluster: &str, findings: &[Finding], cli: &str, style: Style) -> String {
+/// The findings of `doctor`, each followed by its commands. `cli` is `tofu` or `terraform`,
+/// and `ssh` returns the command that logs in to a host.
+pub fn diagnosis(
+    cluster: &str,
+    findings: &[Finding],
+    cli: &str,
+    ssh: &dyn Fn(&str) -> String,
+    style: Style,
+) -> String {
     if findings.is_empty() {
         return format!(
             "No problems found in cluster {cluster}. Checked members, disks, clocks, \
@@ -81,23 +91,21 @@ pub fn diagnosis(cluster: &str, findings: &[Finding], cli: &str, style: Style) -
     let mut rows = Vec::new();
     for Finding { problem, action } in findings {
         rows.push(problem_row(problem));
-        let lines = action.iter().flat_map(|action| instructions(action, cli));
+        let lines = action.iter().flat_map(|action| instructions(action, cli, ssh));
         rows.extend(lines.map(|line| vec!["".into(), format!("  {line}").into()]));
     }
     grid(&rows, style)
 }
 
-fn instructions(action: &Action, cli: &str) -> Vec<String> {
+fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec<String> {
     match action {
         Action::Run(command) => vec![command.clone()],
         Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
         Action::RecoverQuorum => vec![format!("{GUIDES}/when-hosts-die.md#quorum-is-lost")],
         Action::RestoreBackup => vec![format!("{GUIDES}/backup-and-restore.md#5-restore")],
-        Action::Resume(host) => {
-            vec![format!("ssh {host} sudo {}", planner::etcd_cluster::names::RESUME_COMMAND)]
-        }
-        Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],
-        Action::Inspect { host, command } => vec![format!("ssh {host} sudo {command}")],
+        Action::Resume(host) => vec![format!("{} sudo {TIMER_HELPER} resume", ssh(host))],
+        Action::CheckSsh(host) => vec![format!("{} uptime", ssh(host))],
+        Action::Inspect { host, command } => vec![format!("{} sudo {command}", ssh(host))],
         Action::OpenCaPort(port) => {
             vec![format!(
                 "check that step-ca runs, and allow this host to reach its TCP port {port}"

@@ -67,7 +67,8 @@ fn judge(local: &EtcdFact, others: &[EtcdFact]) -> Result<(), Needed> {
         if !is_it || !allows_maintenance(fact) || fact.leader_id != others[0].leader_id {
             let unstarted = || format!("member {:x}", member.id);
             let name = Some(member.name.clone()).filter(|name| !name.is_empty());
-            let cause = match fact.error.as_str() {
+            // The layers of the HTTP client before the last cause mean nothing to an operator.
+            let cause = match fact.error.rsplit(": ").next().unwrap_or_default() {
                 "" => String::new(),
                 error => format!(" ({}: {error})", fact.endpoint),
             };

@@ -133,10 +133,7 @@ impl RecordName {
     /// The records that have the current users and roles of a lineage: the newest of each schedule
     /// in the latest history that has any. `all` is newest first.
     pub fn with_rules<'a>(all: &'a [Self], lineage: &Lineage) -> Vec<&'a Self> {
-        let latest = lineage.ids().find_map(|id| {
-            let histories = all.iter().map(Self::history).filter(|history| history.id == id);
-            histories.filter(|history| lineage.includes(*history)).max()
-        });
+        let latest = lineage.order(all.iter().map(Self::history)).first().copied();
         let mut schedules = BTreeSet::new();
         let own = all.iter().filter(|name| Some(name.history()) == latest);
         own.filter(|name| schedules.insert(&name.schedule)).collect()

@@ -92,6 +92,19 @@ impl Lineage {
         }
     }
 
+    /// Those of the `histories` that lead to this cluster, latest first.
+    pub(super) fn order<'a>(
+        &self,
+        histories: impl Iterator<Item = ClusterIdentity<'a>>,
+    ) -> Vec<ClusterIdentity<'a>> {
+        let distance = |history: &ClusterIdentity<'_>| self.ids().position(|id| id == history.id);
+        let mut own: Vec<_> = histories
+            .filter(|history| distance(history).is_some() && self.includes(*history))
+            .collect();
+        own.sort_by_key(|history| (distance(history), std::cmp::Reverse(history.incarnation)));
+        own
+    }
+
     /// Its own ID, and then those of its ancestors.
     pub(super) fn ids(&self) -> impl Iterator<Item = &str> {
         [&self.id].into_iter().chain(&self.ancestors).map(String::as_str)

@@ -1,7 +1,7 @@
 //! The variants of the `s3` block. The paths of their problems are relative to the block.
 
 use formats::{backup::S3, text::word};
-use model::{Attr, AttributeName, Model, Problems};
+use model::{Attr, Model, Problems};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
 use super::access_key::AccessKey;

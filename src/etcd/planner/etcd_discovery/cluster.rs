@@ -1,6 +1,6 @@
 //! Groups unmanaged members into clusters, and derives the configuration that takes each one over.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::collections::BTreeMap;
 
 use formats::endpoint::Endpoint;
 

@@ -33,8 +33,10 @@ pub struct Authority {
     pub health: Health,
     /// The host of the active node.
     pub host: String,
-    /// The clusters and clients that use certificates from this CA.
-    pub consumers: Vec<String>,
+    /// The clusters and clients that use certificates from this CA. `None` if the CA was not
+    /// observed, which the JSON shows as an empty list.
+    #[serde(serialize_with = "or_empty")]
+    pub consumers: Option<Vec<String>>,
     /// When the root or the intermediate expires, whichever is first. `None` if the CA was not
     /// observed.
     pub expires_at: Option<Timestamp>,
@@ -77,11 +79,16 @@ impl Authority {
             id: desired.id.clone(),
             health: worst(&problems),
             host: desired.nodes[&desired.active].host.clone(),
-            consumers: ca.map(consumers).unwrap_or_default(),
+            consumers: ca.map(consumers),
             expires_at: expires_ms.map(Timestamp),
             problems,
         }
     }
+}
+
+#[expect(clippy::ref_option, reason = "serde gives a reference")]
+fn or_empty<S: serde::Serializer>(names: &Option<Vec<String>>, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(names.iter().flatten())
 }
 
 fn consumers(ca: &CaFact) -> Vec<String> {

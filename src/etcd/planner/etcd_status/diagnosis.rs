@@ -69,13 +69,13 @@ pub fn diagnose(
     dependents: &[Dependent],
     ca: Option<&Authority>,
 ) -> Vec<Finding> {
+    let state = &ClusterState::new(desired, observed);
     let problems = Cluster::new(desired, observed, dependents).problems.into_iter();
     let mut findings: Vec<Finding> = problems
-        .map(|problem| Finding { action: action(desired, observed, &problem.cause), problem })
+        .map(|problem| Finding { action: action(state, &problem.cause), problem })
         .collect();
     findings
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
-    let state = &ClusterState::new(desired, observed);
     let blocked = blocked_ports(state);
     if blocked.is_empty() {
         findings.extend(state.nodes().filter_map(|key| stalled_member(state, key)));
@@ -106,19 +106,20 @@ pub fn diagnose(
     findings
 }
 
-fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Action> {
+fn action(state: &ClusterState<'_>, cause: &Cause) -> Option<Action> {
+    let desired = state.desired;
     match cause {
         Cause::QuorumLost => Some(Action::RecoverQuorum),
         Cause::DataLost => Some(Action::RestoreBackup),
         // Each unreachable host has a finding of its own, and the diagnosis of a split brain
         // includes the commands.
         Cause::HostsUnreachable | Cause::SplitBrain => None,
-        Cause::Node(key) if observed.host(key).is_none() => {
+        Cause::Node(key) if state.host(key).is_none() => {
             Some(Action::CheckSsh(desired.nodes.get(key)?.host.clone()))
         }
         Cause::Drained(key) => Some(Action::Resume(desired.nodes.get(key)?.host.clone())),
         // An apply would fail on the drain's lock.
-        Cause::Node(key) if ClusterState::new(desired, observed).is_drained(key) => None,
+        Cause::Node(key) if state.is_drained(key) => None,
         Cause::BackupSchedule(name, host) => Some(Action::Inspect {
             host: host.clone(),
             command: format!("tail {}", log_file(name)),
@@ -354,7 +355,7 @@ mod tests {
             id: String::new(),
             health: Health::Critical,
             host: "10.0.1.10".to_owned(),
-            consumers: Vec::new(),
+            consumers: None,
             expires_at: None,
             problems: vec![Symptom::new(Health::Critical, Cause::Resource, "step-ca is stopped")],
         };

@@ -3,7 +3,7 @@
 use model::Problems;
 
 use super::{config::Config, copies, desired::View};
-use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _, observation::facts::Fact};
+use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(view: &View, problems: &mut Problems) {
@@ -50,20 +50,14 @@ pub(super) fn refuse(view: &View, problems: &mut Problems) {
 /// Warns about each removed node whose copy of the keys the apply may be unable to delete.
 pub(super) fn warn_of_abandoned_keys(view: &View, problems: &mut Problems) {
     let Some(prior) = &view.before else { return };
-    for key in prior.leaving(&view.desired) {
-        if let Some(Fact::Unknown(_)) = view.known.hosts.get(&key) {
-            problems
-                .warning(
-                    Common::NODES,
-                    format!("CA {}: its keys may stay on {}", prior.name, prior.label(&key)),
-                    "If that host is still unreachable, the apply cannot remove them. Read access \
-                     to its disk is enough to issue certificates that the CA's clusters accept.",
-                )
-                .hint(
-                    "Erase that disk. If you cannot, create a CA with a different name and set it \
-                     as the issuer of the clusters.",
-                );
-        }
+    for key in view.leaving_unobserved().keys() {
+        let summary = format!("CA {}: its keys may stay on {}", prior.name, prior.label(key));
+        let detail = "If that host is still unreachable, the apply cannot remove them. Read access \
+                      to its disk is enough to issue certificates that the CA's clusters accept.";
+        problems.warning(Common::NODES, summary, detail).hint(
+            "Erase that disk. If you cannot, create a CA with a different name and set it as the \
+             issuer of the clusters.",
+        );
     }
 }
 
@@ -78,7 +72,7 @@ mod tests {
         },
         lifecycle::on_hosts::departures,
         name::NodeKey,
-        observation::facts::HostFacts,
+        observation::facts::{Fact, HostFacts},
     };
     use model::Problem;
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use model::{Path, Problems};
+use planning::text::ADDRESS;
 
 use crate::{
     config::common::Common,
@@ -61,7 +62,7 @@ pub(crate) fn import_hint<'a>(name: impl Display, hosts: impl Iterator<Item = &'
          = \"{name}@{}\"\n  }}\nIf you have only renamed the resource, add a `moved` block \
          instead. If it is tainted, run `tofu untaint ADDRESS`. If this is a replacement, remove \
          create_before_destroy from this resource and from those that refer to it, because the old \
-         and the new one cannot exist at once.",
+         and the new one cannot exist at once. {ADDRESS}",
         hosts.collect::<Vec<_>>().join(",")
     )
 }

@@ -248,6 +248,16 @@ impl<D: OnHosts> View<D> {
         ports
     }
 
+    /// The nodes that leave a host which the refresh could not observe, each with the reason.
+    pub(crate) fn leaving_unobserved(&self) -> BTreeMap<NodeKey, &str> {
+        let leaving = self.before.iter().flat_map(|before| before.leaving(&self.desired));
+        let why = |key| match self.known.hosts.get(&key)? {
+            Fact::Unknown(why) => Some((key, why.as_str())),
+            Fact::Known(_) => None,
+        };
+        leaving.filter_map(why).collect()
+    }
+
     /// Sets `rejoins` from the facts of the joining hosts.
     pub fn note_joining(&mut self, observed: &Observed) {
         let Some(before) = &self.before else { return };
@@ -357,19 +367,13 @@ pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
     let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
         return problems;
     };
-    for key in before.leaving(&view.desired) {
-        if let Some(Fact::Unknown(why)) = view.known.hosts.get(&key) {
-            problems
-                .error(
-                    NODES,
-                    format!("Cannot remove the {} from {}", D::WHAT, before.label(&key)),
-                    format!("The host could not be observed: {why}. Nothing was changed."),
-                )
-                .hint(
-                    "If the host is permanently lost, set forget_unreachable = true. Its files \
-                     then stay on its disk.",
-                );
-        }
+    for (key, why) in view.leaving_unobserved() {
+        let summary = format!("Cannot remove the {} from {}", D::WHAT, before.label(&key));
+        let detail = format!("The host could not be observed: {why}. Nothing was changed.");
+        problems.error(NODES, summary, detail).hint(
+            "If the host is permanently lost, set forget_unreachable = true. Its files then stay \
+             on its disk.",
+        );
     }
     problems
 }
@@ -428,10 +432,8 @@ pub(crate) fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
         let successor = view.desired.nodes().get(&key).map(|node| &node.host);
         let successor = successor.filter(|host| **host != before.nodes()[&key].host);
         let replaced = successor.map(|host| format!(", which {host} replaces")).unwrap_or_default();
-        let fallback = match view.known.hosts.get(&key) {
-            Some(Fact::Unknown(_)) => "; if it is still unreachable, forget it",
-            _ => "",
-        };
+        let is_unobserved = view.leaving_unobserved().contains_key(&key);
+        let fallback = if is_unobserved { "; if it is still unreachable, forget it" } else { "" };
         format!("remove the {} from {}{replaced}{fallback}", D::WHAT, before.label(&key))
     };
     before.leaving(&view.desired).into_iter().map(describe).collect()

@@ -24,6 +24,7 @@
 //! number to compare, and the plan asks the CA's register whether it has moved.
 
 use model::{Path, Problems};
+use planning::text::ADDRESS;
 
 use crate::observation::{
     generation::{Digests, Generation},
@@ -95,8 +96,7 @@ impl StateAge {
             "Use the current state. If that apply was cancelled or its state is lost, apply its \
              configuration with -target=ADDRESS. That changes nothing on the hosts and brings this \
              state up to date, so that you can then revert. Or run `tofu state rm ADDRESS` and \
-             `tofu import ADDRESS {import_id}`. ADDRESS stands for this resource's address, which \
-             is printed above."
+             `tofu import ADDRESS {import_id}`. {ADDRESS}"
         );
         let summary = format!("{what}: the state is behind the hosts");
         problems.error(Path::NONE, summary, detail + " Nothing was changed.").hint(hint);

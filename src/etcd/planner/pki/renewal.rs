@@ -8,8 +8,7 @@ use crate::{
     timestamp::rfc3339,
 };
 
-/// Path of the helper that timers run.
-pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
+pub use formats::member::TIMER_HELPER;
 
 /// A certificate that a timer renews.
 pub(crate) struct Renewal<'a> {

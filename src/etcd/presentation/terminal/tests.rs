@@ -82,6 +82,7 @@ fn color_marks_only_the_health_and_keeps_the_alignment() {
 
 #[test]
 fn diagnosis_prints_the_commands_of_the_given_cli() {
+    let ssh = |host: &str| format!("ssh ops@{host}");
     let inspect =
         Action::Inspect { host: "10.0.1.11".to_owned(), command: "iostat -x 5 2".to_owned() };
     let findings = [
@@ -100,12 +101,12 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
                     terraform plan
                     terraform apply
         warning   a host is down
-                    ssh 10.0.1.13 uptime
+                    ssh ops@10.0.1.13 uptime
         warning   a disk is slow
-                    ssh 10.0.1.11 sudo iostat -x 5 2
+                    ssh ops@10.0.1.11 sudo iostat -x 5 2
         warning   renewal fails
                     check that step-ca runs, and allow this host to reach its TCP port 9000
         warning   no backups
-    "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", Style::Plain));
-    assert!(diagnosis("k8s", &[], "tofu", Style::Plain).starts_with("No problems found"));
+    "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", &ssh, Style::Plain));
+    assert!(diagnosis("k8s", &[], "tofu", &ssh, Style::Plain).starts_with("No problems found"));
 }

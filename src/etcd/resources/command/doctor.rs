@@ -1,5 +1,6 @@
 //! The `doctor` command: diagnoses one cluster.
 
+use planner::config::shell::quote;
 use presentation::terminal;
 use tf_plugin::Cli;
 
@@ -26,9 +27,30 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
              flags to list the clusters"
         )
     })?;
+    let ssh = |host: &str| {
+        let mut nodes = survey.resources().iter().flat_map(|(resource, _)| resource.nodes.values());
+        match nodes.find(|node| node.host == host).map(&access.route) {
+            Some(Ok(target)) => login(host, target.user(), target.port),
+            _ => format!("ssh {}", quote(host)),
+        }
+    };
     let worst = findings.iter().map(|finding| finding.problem.health).max();
     Ok(Output {
-        text: terminal::diagnosis(name, &findings, Cli::current().command(), style()),
+        text: terminal::diagnosis(name, &findings, Cli::current().command(), &ssh, style()),
         exit_code: worst.unwrap_or_default().exit_code(),
     })
+}
+
+fn login(host: &str, user: &str, port: u16) -> String {
+    let port = if port == 22 { String::new() } else { format!("-p {port} ") };
+    format!("ssh {port}{}@{}", quote(user), quote(host))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_login_names_its_user_and_an_unusual_port() {
+        assert_eq!(super::login("etcd-1", "ops", 22), "ssh ops@etcd-1");
+        assert_eq!(super::login("etcd-1", "a b", 2222), "ssh -p 2222 'a b'@etcd-1");
+    }
 }

@@ -15,8 +15,6 @@ use planner::{
     pki::issuer::Issuer,
 };
 
-use crate::config::issuer_handle;
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Handle {
     pub(crate) issuer: Issuer,

@@ -176,7 +176,7 @@ async fn observe(
 ) -> Vec<Observed> {
     let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
     let mut parts: HashMap<SshTarget, Vec<Part>> = HashMap::new();
-    let request = |resource: &Resource, key: &NodeKey| {
+    for (index, resource) in resources.iter().enumerate() {
         // A dial to an unreachable node shows nothing new, and would take its whole timeout.
         let dead =
             resource.nodes.values().filter(|node| access.reachable_target(node, ledgers).is_err());
@@ -186,24 +186,17 @@ async fn observe(
             })
             .flatten()
             .collect();
-        let mut request = resource.request(key, depth);
-        request.dials.retain(|dial| {
-            let (host, _) = dial.rsplit_once(':').unwrap_or_default();
-            !dead.contains(host.trim_matches(['[', ']']))
-        });
-        request
-    };
-    for (index, resource) in resources.iter().enumerate() {
+        let is_dead = |(host, _): (&str, &str)| dead.contains(host.trim_matches(['[', ']']));
         for (key, node) in &resource.nodes {
             let Ok(key) = NodeKey::parse(key) else {
                 continue;
             };
             match access.reachable_target(node, ledgers) {
-                Ok(target) => parts.entry(target).or_default().push(Part {
-                    resource: index,
-                    request: request(resource, &key),
-                    key,
-                }),
+                Ok(target) => {
+                    let mut request = resource.request(&key, depth);
+                    request.dials.retain(|dial| !dial.rsplit_once(':').is_some_and(is_dead));
+                    parts.entry(target).or_default().push(Part { resource: index, key, request });
+                }
                 Err(reason) => {
                     facts[index].insert(key, Fact::Unknown(reason));
                 }

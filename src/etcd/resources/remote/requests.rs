@@ -122,9 +122,6 @@ pub(crate) async fn ensure(
     Ok(combine(&response.outcomes))
 }
 
-/// Default timeout of a systemd job. A member has 90 s to stop.
-const JOB_TIMEOUT: Duration = Duration::from_mins(2);
-
 /// Runs a systemd job for a unit. With `wait`, it returns when the job has finished rather than
 /// when it is queued.
 pub(crate) async fn control(
@@ -135,10 +132,11 @@ pub(crate) async fn control(
     verb: Verb,
     wait: bool,
 ) -> Result<Ensure, HostError> {
-    control_within(hosts, key, owner, unit, verb, wait.then_some(JOB_TIMEOUT)).await
+    control_within(hosts, key, owner, unit, verb, wait.then_some(Duration::ZERO)).await
 }
 
-/// Like [`control`], with an explicit timeout. Without a timeout, the job is only queued.
+/// Like [`control`], with a timeout. Zero is the helper's default. Without a timeout,
+/// the job is only queued.
 pub(crate) async fn control_within(
     hosts: &Hosts,
     key: &NodeKey,

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use etcd_client::LeaseGrantOptions;
-use formats::{member::RESUME_COMMAND, timestamp::rfc3339};
+use formats::{member::TIMER_HELPER, timestamp::rfc3339};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -103,7 +103,7 @@ pub(super) async fn run(root: &Root) -> Result<(Outcome, Vec<Lock>), Outcome> {
             format!("warning: cluster {cluster} has no other member, so it is now unavailable")
         }));
     }
-    lines.push(format!("this host is drained until it boots or you run `{RESUME_COMMAND}`\n"));
+    lines.push(format!("this host is drained until it boots or you run `{TIMER_HELPER} resume`\n"));
     Ok((Outcome::Drained(lines.join("\n")), locks))
 }
 
@@ -116,7 +116,7 @@ struct Locked {
 
 fn lock_all(root: &Root) -> Result<Locked, Failed> {
     let holder = format!(
-        "a drain since {} (a reboot or `{RESUME_COMMAND}` on that host ends it)",
+        "a drain since {} (a reboot or `{TIMER_HELPER} resume` on that host ends it)",
         rfc3339(clock::now_ms())
     );
     let (mut locks, mut up, mut down) = (Vec::new(), Vec::new(), Vec::new());

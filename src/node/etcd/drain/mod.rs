@@ -16,7 +16,7 @@ use std::{
 };
 
 use formats::{
-    member::{DRAIN_UNIT as UNIT, RESUME_COMMAND},
+    member::{DRAIN_UNIT as UNIT, TIMER_HELPER},
     unit_state::ActiveState,
 };
 use tokio::time::sleep;
@@ -120,8 +120,9 @@ fn start_attempt(root: &Root) -> Result<Outcome, Failed> {
         (None, Ok(_)) => "it has left no result".to_owned(),
         (Some(outcome), _) => return Ok(outcome),
     };
-    let hint =
-        format!("Members may be stopped. Read `journalctl -u {UNIT}`, and run `{RESUME_COMMAND}`.");
+    let hint = format!(
+        "Members may be stopped. Read `journalctl -u {UNIT}`, and run `{TIMER_HELPER} resume`."
+    );
     Err(Failed::new(Kind::UnitFailed, UNIT, format!("the drain failed: {failure}")).hint(hint))
 }
 

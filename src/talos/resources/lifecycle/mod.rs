@@ -8,6 +8,7 @@ mod read;
 
 use formats::endpoint::Endpoint;
 use model::{Problem, Problems};
+use planning::text::ADDRESS;
 use runtime::{diagnostics::sentence, executor};
 use talos_planner::{
     self as planner_artifact, Desired, FactoryInputs, Observed, Refused, Source, Step,
@@ -122,12 +123,12 @@ fn different_cluster_error() -> Problem {
         "The cluster at the provider's endpoint has a different CA than the cluster that holds \
          this resource's files, so the same names refer to different files. Nothing was changed.",
     )
-    .with_hint(
+    .with_hint(format!(
         "Restore the previous endpoint in the provider's proxmox block, or configure one provider \
          per cluster with `alias`. To abandon the old files, remove the resource from the state \
          (`tofu state rm ADDRESS`) and apply. It is then recreated on this cluster and adopts any \
-         existing files.",
-    )
+         existing files. {ADDRESS}",
+    ))
     .at(error::storage())
 }
 

@@ -95,18 +95,10 @@ impl Catalogue {
     /// What it has from then on was written by a superseded cluster.
     pub(super) fn ends(&self, lineage: &Lineage) -> Vec<(ClusterIdentity<'_>, i64)> {
         let (starts, mut histories, mut end_s) = (self.starts(), Vec::new(), i64::MAX);
-        for id in lineage.ids() {
-            let is_own = |history: &ClusterIdentity<'_>| {
-                history.id == id
-                    && lineage.includes(*history)
-                    && !self.is_abandoned(*history, lineage)
-            };
-            for (history, first_s) in starts.iter().rev().filter(|(history, _)| is_own(history)) {
-                if histories.iter().all(|(listed, _)| listed != history) {
-                    histories.push((*history, end_s));
-                    end_s = end_s.min(*first_s);
-                }
-            }
+        let kept = starts.keys().copied().filter(|history| !self.is_abandoned(*history, lineage));
+        for history in lineage.order(kept) {
+            histories.push((history, end_s));
+            end_s = end_s.min(starts[&history]);
         }
         histories
     }

@@ -90,7 +90,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(crate) fn block(&mut self, blocker: Blocker) {
-        if blocker != Blocker::AllDataLost || !self.plan.blocked.contains(&blocker) {
+        if !self.plan.blocked.contains(&blocker) {
             self.plan.blocked.push(blocker);
         }
     }

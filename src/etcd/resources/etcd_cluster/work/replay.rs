@@ -5,7 +5,6 @@ use host::proto::{DownloadSnapshotRequest, ReplayDeltasResponse, ReplayHeader, S
 use planner::{
     etcd_cluster as cluster,
     etcd_cluster::{NodeRestore, Restoration, names},
-    name::NodeKey,
 };
 use runtime::{diagnostics::HostError, progress::Progress};
 use tokio::io::{DuplexStream, duplex};
@@ -29,10 +28,9 @@ impl ClusterWork<'_> {
         }
         let links = &self.delta_links(&backup.replay.deltas).await?;
         let replays = parts.iter().zip(downloaded).map(|(part, reaches_bucket)| async move {
-            let key = part.key;
             if *reaches_bucket && !links.is_empty() {
                 if let Some(replayed) =
-                    unless_download_failed(self.replay_on(key, backup, links).await)?
+                    unless_download_failed(self.replay_on(*part, backup, links).await)?
                 {
                     return Ok(replayed);
                 }
@@ -40,7 +38,7 @@ impl ClusterWork<'_> {
                 Box::pin(self.stage(NodeRestore { inspects: true, ..*part }, backup, rules))
                     .await?;
             }
-            self.replay_on(key, backup, &[]).await
+            self.replay_on(*part, backup, &[]).await
         });
         let results = try_join_all(replays).await?;
         let size = results.first().map_or(0, |result| result.size);
@@ -62,7 +60,7 @@ impl ClusterWork<'_> {
 
     async fn replay_on(
         &self,
-        key: &NodeKey,
+        NodeRestore { key, inspects, .. }: NodeRestore<'_>,
         backup: &Backup,
         downloads: &[DownloadSnapshotRequest],
     ) -> Result<ReplayDeltasResponse, HostError> {
@@ -71,7 +69,8 @@ impl ClusterWork<'_> {
             staged: Some(StageHeader {
                 owner: self.owner(),
                 path: restoration.snapshot.clone(),
-                binary: restoration.binary,
+                // The other hosts must arrive at the same checksum.
+                binary: if inspects { restoration.binary } else { String::new() },
                 user: self.desired.user.clone(),
                 group: names::GROUP.to_owned(),
                 data_path: self.current_configuration(key).paths(key).data,

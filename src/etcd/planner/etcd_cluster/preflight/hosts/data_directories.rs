@@ -127,7 +127,9 @@ pub(crate) fn warn_of_package(state: &ClusterState<'_>, problems: &mut Problems)
         ));
 }
 
-/// Whether only root can write to a directory, and all users can traverse it.
+/// Whether only root can write to a directory, and all users can traverse it. Unlike
+/// `directory_drift`, this refuses `root:root 0775`: it judges a path that the user can still
+/// choose, whereas drift makes an apply change a directory of the distribution.
 fn is_secure(found: &FileFact) -> bool {
     found.kind == FileKind::Directory && found.user == "root" && found.mode & 0o023 == 0o001
 }

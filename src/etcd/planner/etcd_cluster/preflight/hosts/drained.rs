@@ -19,7 +19,10 @@ pub(crate) fn errors(state: &ClusterState<'_>) -> Problems {
                 "Until the drain has ended, an apply that changes the cluster fails before its \
                  first step, even one that removes this host.",
             )
-            .hint(format!("A reboot or `sudo {}` on that host ends it.", names::RESUME_COMMAND));
+            .hint(format!(
+                "A reboot or `sudo {} resume` on that host ends it.",
+                names::TIMER_HELPER
+            ));
     }
     problems
 }

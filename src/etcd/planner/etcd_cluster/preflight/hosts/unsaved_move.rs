@@ -5,6 +5,7 @@
 //! backups of the first. Only the CA's register, which each move updates, leads to the new hosts.
 
 use model::Problems;
+use planning::text::ADDRESS;
 
 use crate::{
     config::node::NODES,
@@ -36,7 +37,7 @@ pub(crate) fn refuses(desired: &Desired, registered: &Registered, problems: &mut
         .hint(format!(
             "Use the current state. If there is none, put those hosts into nodes, remove any new \
              restore block, and run `tofu state rm ADDRESS` and `tofu import ADDRESS {name}@{}`. \
-             ADDRESS stands for this resource's address, which is printed above.\nIf those hosts \
+             {ADDRESS}\nIf those hosts \
              are lost too, keep them powered off, and restore a backup of it with gone_nodes = \
              {:?}. If other machines have their addresses now, remove {name} from \
              {}/consumers.json on {}.",

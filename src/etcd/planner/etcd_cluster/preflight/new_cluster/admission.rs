@@ -238,8 +238,8 @@ fn removal_hint(owner: &str, host: &str) -> String {
         return String::new();
     };
     format!(
-        " If {owner} is not in any state and you no longer need it, import it with `tofu import \
-         {kind}.ADDRESS {name}@{host}` and destroy it."
+        " If {owner} is not in any state and you no longer need it, declare it as {kind}.old, \
+         import it with `tofu import {kind}.old {name}@{host}`, and destroy it."
     )
 }
 
