@@ -2,15 +2,17 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
+
+use formats::mutex::held;
 
 use crate::proto::ProgressFact;
 
 static RUNNING: Mutex<BTreeMap<String, ProgressFact>> = Mutex::new(BTreeMap::new());
 
 fn running() -> MutexGuard<'static, BTreeMap<String, ProgressFact>> {
-    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+    held(&RUNNING)
 }
 
 pub(crate) fn of(subject: &str) -> Option<ProgressFact> {

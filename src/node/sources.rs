@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 pub(crate) const MARK: &str = "sources ";
 
 /// The crates under `src/` that the helper is built from.
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "core/dns",
     "core/formats",
     "core/input",
@@ -23,6 +23,7 @@ const CRATES: [&str; 8] = [
     "core/provisioner",
     "core/secret",
     "core/store",
+    "core/trust",
 ];
 
 /// SHA-256 (hex) of those crates' sources. Also tells Cargo to rerun when they change.

@@ -23,6 +23,7 @@ pub mod issuer;
 mod keywords;
 pub mod member;
 pub mod metrics;
+pub mod mutex;
 pub mod name;
 pub mod pem;
 pub mod pin;

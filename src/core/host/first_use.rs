@@ -2,8 +2,10 @@
 
 use std::{
     hash::{Hash, Hasher},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
+
+use formats::mutex::held;
 
 use crate::{HostKey, HostKeyError};
 
@@ -89,7 +91,7 @@ impl FirstUse {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.0)
     }
 }
 

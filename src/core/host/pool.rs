@@ -6,11 +6,12 @@
 use std::{
     collections::HashMap,
     net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use aws_lc_rs::rand;
+use formats::mutex::held;
 use futures::future::{BoxFuture, join_all};
 use tokio::{
     sync::{Mutex as AsyncMutex, watch},
@@ -262,7 +263,7 @@ impl Connect for Connections {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let slots: Vec<_> = {
-                let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut slots = held(&self.slots);
                 slots.drain().map(|(_, slot)| slot).collect()
             };
             let closing = slots.iter().map(|slot| async {
@@ -277,7 +278,7 @@ impl Connect for Connections {
 
 impl Connections {
     fn slot(&self, target: &SshTarget) -> Arc<AsyncMutex<State>> {
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = held(&self.slots);
         Arc::clone(slots.entry(target.clone()).or_default())
     }
 

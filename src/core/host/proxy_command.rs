@@ -4,10 +4,11 @@
 use std::{
     io,
     process::Stdio,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
+use formats::mutex::held;
 use tokio::{
     io::{AsyncReadExt, Join},
     process::{Child, ChildStdin, ChildStdout, Command},
@@ -70,7 +71,7 @@ impl ProxyProcess {
         let reader = tokio::spawn(async move {
             let mut buffer = [0; 1024];
             while let Ok(count @ 1..) = stderr.read(&mut buffer).await {
-                let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut tail = held(&tail);
                 tail.push(&buffer[..count]);
             }
         });
@@ -89,7 +90,7 @@ impl ProxyProcess {
             // A grandchild may keep the pipe open.
             let _ = timeout(EXIT_GRACE, &mut self.reader).await;
         }
-        let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let errors = held(&self.errors);
         Error::Proxy {
             host: self.host.clone(),
             reason: match (&error, code) {

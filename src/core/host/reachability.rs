@@ -1,11 +1,8 @@
 //! Which routes have not accepted a connection: one record for each, shared by all logins.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Mutex, time::Duration};
 
+use formats::mutex::held;
 use tokio::time::Instant;
 
 use crate::{Bastion, Error, SshTarget};
@@ -73,7 +70,7 @@ pub(crate) struct Reachability(Mutex<HashMap<Route, Record>>);
 
 impl Reachability {
     fn with<T>(&self, target: &SshTarget, access: impl FnOnce(&mut Record) -> T) -> T {
-        let mut routes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = held(&self.0);
         let record = routes.entry(Route::of(target)).or_default();
         record.pending.take_if(|since| since.elapsed() >= REMEMBERED);
         access(record)

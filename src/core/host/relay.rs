@@ -8,12 +8,13 @@ use std::{
     collections::HashMap,
     net::{IpAddr, SocketAddr},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
+use formats::mutex::held;
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard},
     time::timeout,
@@ -46,13 +47,13 @@ pub(crate) struct Relay {
 
 impl Relay {
     pub(crate) fn add(&self, target: &SshTarget, address: IpAddr) {
-        let mut addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut addresses = held(&self.addresses);
         addresses.insert((target.host.clone(), target.port), address);
     }
 
     /// The state of one connection attempt.
     pub(crate) fn participant(&self, target: &SshTarget) -> Participant<'_> {
-        let addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        let addresses = held(&self.addresses);
         Participant {
             relay: self,
             address: addresses.get(&(target.host.clone(), target.port)).copied(),
@@ -61,7 +62,7 @@ impl Relay {
     }
 
     fn slot(&self, architecture: Architecture) -> Slot {
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = held(&self.slots);
         Arc::clone(slots.entry(architecture).or_default())
     }
 }

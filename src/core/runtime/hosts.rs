@@ -3,11 +3,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Deref,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
-use formats::name::NodeKey;
+use formats::{mutex::held, name::NodeKey};
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
     Client, Node, Patience, SshTarget,
@@ -171,7 +171,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
             let answer = node.call_within(limit(name), name, call).await;
             if answer.is_ok() {
-                self.failing.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
+                held(&self.failing).remove(key);
             }
             answer.map_err(|source| HostError::Call { key: key.clone(), source: Box::new(source) })
         })
@@ -231,7 +231,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 _ => return Retry::Permanent,
             },
         };
-        let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failing = held(&self.failing);
         let since = failing.entry(key.clone()).or_insert_with(Instant::now);
         if since.elapsed() < patience { kind } else { Retry::Permanent }
     }

@@ -7,8 +7,9 @@ pub mod computed;
 pub mod diagnostics;
 pub mod executor;
 pub mod hosts;
-pub mod mutex;
 pub mod progress;
 pub mod session;
 pub mod setup;
 pub mod ssh;
+
+pub use formats::mutex;

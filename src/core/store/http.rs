@@ -15,20 +15,19 @@ use aws_smithy_runtime_api::client::{
     orchestrator::HttpRequest,
     runtime_components::RuntimeComponents,
 };
-use formats::{backup::Proxy, pem, text::normalize_pem};
-use rustls::{RootCertStore, pki_types::CertificateDer};
+use formats::{backup::Proxy, pem};
+use rustls::pki_types::CertificateDer;
 
 use crate::{
     error::{Error, Kind},
     in_process, proxy,
     resolver::Resolver,
-    web,
 };
 
 /// Names a PEM file with further CA certificates, as for the AWS CLI.
 const BUNDLE_VARIABLE: &str = "AWS_CA_BUNDLE";
 
-static HAS_SYSTEM_ROOTS: LazyLock<bool> = LazyLock::new(|| !web::system_roots().is_empty());
+static PUBLIC_ROOTS: LazyLock<String> = LazyLock::new(|| to_pem(&trust::public_roots()));
 
 fn failed(why: String) -> Error {
     Error::new(Kind::Other, "creating an HTTP client", why)
@@ -43,13 +42,10 @@ pub(crate) fn client(
     if let Some(client) = in_process::client() {
         return Ok(client);
     }
-    let mut roots = TrustStore::empty().with_native_roots(*HAS_SYSTEM_ROOTS);
-    if !*HAS_SYSTEM_ROOTS {
-        roots.add_pem_certificate(to_pem(webpki_root_certs::TLS_SERVER_ROOT_CERTS));
-    }
+    let mut roots = TrustStore::empty().with_pem_certificate(PUBLIC_ROOTS.as_str());
     if let Some(pem) = ca_pem {
         // The SDK's client panics on an invalid certificate.
-        let certificates = web::check_certificates(pem).map_err(|why| failed(why.to_string()))?;
+        let certificates = trust::roots(pem).map_err(|why| failed(why.to_string()))?;
         roots.add_pem_certificate(to_pem(&certificates));
     }
     if let Some(path) = env::var_os(BUNDLE_VARIABLE).filter(|path| !path.is_empty()) {
@@ -100,21 +96,13 @@ impl HttpConnector for Routes {
     }
 }
 
-/// The usable certificates of a file. A bundle of many may include some that rustls rejects.
+/// The usable certificates of a file.
 fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let unusable = |why: String| failed(format!("{BUNDLE_VARIABLE} is {}: {why}", path.display()));
     let text = input::read(path, input::TEXT_FILE_BYTES)
         .map(formats::text::decode)
         .map_err(|error| unusable(error.to_string()))?;
-    let (text, mut accepted) = (normalize_pem(&text), RootCertStore::empty());
-    let certificates: Vec<_> = pem::certificates::<CertificateDer<'_>>(text)
-        .flatten()
-        .filter(|certificate| accepted.add(certificate.clone()).is_ok())
-        .collect();
-    if certificates.is_empty() {
-        return Err(unusable(web::Error::NoCertificate.to_string()));
-    }
-    Ok(certificates)
+    trust::bundle(&text).map_err(|error| unusable(error.to_string()))
 }
 
 fn to_pem(certificates: &[CertificateDer<'_>]) -> String {

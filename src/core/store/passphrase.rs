@@ -2,15 +2,12 @@
 //! is encrypted with the passphrase. A host that takes backups therefore needs neither the
 //! passphrase nor the memory that scrypt uses.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Mutex};
 
 use age::{DecryptError, scrypt};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use formats::backup::ProtectedKey;
+use formats::{backup::ProtectedKey, mutex::held};
 use tokio::task::spawn_blocking;
 
 use crate::{
@@ -65,7 +62,7 @@ pub async fn protect_key(passphrase: String) -> Result<ProtectedKey, Error> {
 }
 
 fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::EncryptError> {
-    let _exclusive = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
+    let _exclusive = held(&UNLOCKED);
     let (identity, recipient) = new_identity();
     let mut scrypt = scrypt::Recipient::new(passphrase.into());
     scrypt.set_work_factor(work_factor);
@@ -81,7 +78,7 @@ pub async fn passphrase_id(passphrase: String, schedule_id: String) -> Result<St
 }
 
 fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
-    let _exclusive = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
+    let _exclusive = held(&UNLOCKED);
     let parameters = ::scrypt::Params::new(work_factor, 8, 1).expect("age uses these parameters");
     let (salt, mut id) = (format!("passphrase ID of {schedule_id}"), [0; 16]);
     ::scrypt::scrypt(passphrase.as_bytes(), salt.as_bytes(), &parameters, &mut id)
@@ -96,7 +93,7 @@ pub async fn unlock_key(identity: String, passphrase: String) -> Result<String, 
 }
 
 fn unlock(identity: String, passphrase: &str) -> Result<String, Error> {
-    let mut unlocked = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut unlocked = held(&UNLOCKED);
     let sealed = STANDARD.decode(&identity);
     let sealed = sealed.map_err(|error| failed(Kind::Damaged, error.to_string()))?;
     let key = (identity, hex::encode(digest(&SHA256, passphrase.as_bytes())));

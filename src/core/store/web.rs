@@ -1,10 +1,9 @@
 //! The HTTP client for everything other than AWS, with its trust store and timeouts.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use formats::{backup::Proxy, pem, text::normalize_pem};
+use formats::backup::Proxy;
 use reqwest::redirect;
-use rustls::pki_types::CertificateDer;
 
 use crate::proxy;
 
@@ -12,8 +11,8 @@ use crate::proxy;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The CA file contains no certificate.
-    #[error("it contains no PEM-encoded certificate")]
-    NoCertificate,
+    #[error(transparent)]
+    NoCertificate(#[from] trust::InvalidRoots),
     /// reqwest rejected the settings.
     #[error("cannot create the HTTP client")]
     Build(#[source] reqwest::Error),
@@ -41,7 +40,7 @@ pub fn client_through(
         .read_timeout(read_timeout)
         .user_agent(concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION")))
         .redirect(redirect::Policy::custom(follow))
-        .tls_backend_preconfigured(tls(ca)?)
+        .tls_backend_preconfigured(trust::public_client(ca.map(trust::bundle).transpose()?))
         .build()
         .map_err(Error::Build)
 }
@@ -87,40 +86,6 @@ pub async fn beginning(mut response: reqwest::Response, max_bytes: usize) -> (Ve
             Err(error) => return (read, End::Broken(error)),
         }
     }
-}
-
-/// The certificates in a text, if it has at least one, and all of them can be parsed.
-pub fn check_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let is_root =
-        |der: &CertificateDer<'_>| rustls::RootCertStore::empty().add(der.clone()).is_ok();
-    let found: Option<Vec<_>> = pem::certificates(normalize_pem(text)).map(Result::ok).collect();
-    found.filter(|all| !all.is_empty() && all.iter().all(is_root)).ok_or(Error::NoCertificate)
-}
-
-/// The system's root certificates. A minimal container image has none.
-pub(crate) fn system_roots() -> rustls::RootCertStore {
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-}
-
-fn tls(ca: Option<&str>) -> Result<rustls::ClientConfig, Error> {
-    let mut roots = system_roots();
-    if roots.is_empty() {
-        roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
-    }
-    if let Some(pem) = ca.map(normalize_pem) {
-        let certificates = pem::certificates(pem).flatten();
-        if roots.add_parsable_certificates(certificates).0 == 0 {
-            return Err(Error::NoCertificate);
-        }
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    Ok(rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("aws-lc-rs supports the default protocol versions")
-        .with_root_certificates(roots)
-        .with_no_client_auth())
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@ pub const READY: &str = "ready";
 ///
 /// ~> **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
-#[allow(missing_docs, reason = "some descriptions are generated")]
 pub struct Config {
     #[tf(computed, description = ID)]
     pub id: Attr<String>,
@@ -129,7 +128,6 @@ impl Config {
 
 /// When a certificate is due for renewal and when it expires, in RFC 3339.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields have the names of the attributes")]
 pub struct Schedule {
     pub renew_at: String,
     pub expires_at: String,

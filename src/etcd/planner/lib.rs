@@ -4,6 +4,8 @@
 //! everything that it knows as facts, and returns steps as data that can be printed, compared and
 //! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
+#![expect(missing_docs, reason = "some names need no explanation")]
+
 pub mod backup;
 pub mod config;
 pub mod consent;

@@ -4,13 +4,13 @@ use std::{fmt::Display, sync::Arc};
 
 use formats::{pem, pin::Pin, role::ROOT_USER};
 use rustls::{
-    ClientConfig, RootCertStore,
-    crypto::{CryptoProvider, aws_lc_rs},
+    ClientConfig,
+    crypto::aws_lc_rs,
     pki_types::{PrivateKeyDer, ServerName, pem::PemObject as _},
     sign::{CertifiedKey, SingleCertAndKey},
 };
 
-use super::verifier::Verifier;
+use super::verifier;
 use crate::{
     failure::Failed,
     files::{bounded, digest, root::Root},
@@ -37,21 +37,13 @@ pub(super) fn config(root: &Root, query: &EtcdQuery) -> Result<Option<ClientConf
     if query.ca_path.is_empty() {
         return Ok(None);
     }
-    let provider = Arc::new(aws_lc_rs::default_provider());
-    let (verifier, identity) =
-        (verifier(root, query, &provider)?, identity(root, query, &provider)?);
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| Failed::internal("TLS", error))?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
-    Ok(Some(config))
+    let (client, identity) = (client(root, query)?, SingleCertAndKey::from(identity(root, query)?));
+    Ok(Some(client.with_client_cert_resolver(Arc::new(identity))))
 }
 
-fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result<Verifier, Failed> {
-    let (bundle, mut roots) = (read(root, &query.ca_path)?, RootCertStore::empty());
-    roots.add_parsable_certificates(pem::certificates(&bundle).flatten());
+fn client(root: &Root, query: &EtcdQuery) -> Result<trust::Builder, Failed> {
+    let bundle = read(root, &query.ca_path)?;
+    let roots = trust::store(pem::certificates(&bundle).flatten());
     let bundle = String::from_utf8_lossy(&bundle);
     let pins = Pin::in_bundle(&bundle).chain([Pin::File(query.member_certificate_path.clone())]);
     let fingerprint = |pin| match pin {
@@ -60,21 +52,12 @@ fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result
             Some(digest::bytes(&pem::first(pem::CERTIFICATE, read(root, &path).ok()?)?))
         }
     };
-    Ok(Verifier {
-        fingerprints: pins.filter_map(fingerprint).collect(),
-        roots,
-        name: server_name(query)?,
-        algorithms: provider.signature_verification_algorithms,
-    })
+    Ok(verifier::client(pins.filter_map(fingerprint).collect(), roots, server_name(query)?))
 }
 
 /// Only the member judges the certificate. rustls would reject some that etcd accepts, such as
 /// those of X.509 version 1.
-fn identity(
-    root: &Root,
-    query: &EtcdQuery,
-    provider: &CryptoProvider,
-) -> Result<CertifiedKey, Failed> {
+fn identity(root: &Root, query: &EtcdQuery) -> Result<CertifiedKey, Failed> {
     let chain: Vec<_> =
         pem::certificates(&read(root, &query.certificate_path)?).flatten().collect();
     if chain.is_empty() {
@@ -82,7 +65,7 @@ fn identity(
     }
     let key = Secret::new(read(root, &query.key_path)?);
     let key = PrivateKeyDer::from_pem_slice(key.expose()).ok();
-    let key = key.and_then(|key| provider.key_provider.load_private_key(key).ok());
+    let key = key.and_then(|key| aws_lc_rs::sign::any_supported_type(&key).ok());
     let why = "it is not an unencrypted ECDSA or Ed25519 key, or an RSA key of 2048 to 8192 bits";
     Ok(CertifiedKey::new(chain, key.ok_or_else(|| unusable(&query.key_path, why))?))
 }

@@ -1,97 +1,23 @@
 //! Verifies that a server is a member: by its exact certificate, or else by a chain to a root.
 
-use rustls::{
-    CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::{
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_cert_signed_by_trust_anchor, verify_server_name,
-    },
-    crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key},
-    pki_types::{CertificateDer, ServerName, UnixTime},
-    server::ParsedCertificate,
-};
-use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
+use rustls::{RootCertStore, pki_types::ServerName};
 
 use crate::files::digest;
 
-#[derive(Debug)]
-pub(super) struct Verifier {
-    /// Certificates that were read on the members' hosts. Their issuer, names and extensions do not
-    /// matter.
-    pub(super) fingerprints: Vec<String>,
-    pub(super) roots: RootCertStore,
-    /// Replaces the dialed host.
-    pub(super) name: Option<ServerName<'static>>,
-    pub(super) algorithms: WebPkiSupportedAlgorithms,
-}
-
-/// The parser of rustls rejects certificates that etcd serves, even where only their key is needed.
-fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
-    let parsed = X509Certificate::from_der(certificate);
-    Ok(parsed.map_err(|_| CertificateError::BadEncoding)?.1)
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        dialed: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        if self.fingerprints.contains(&digest::bytes(end_entity)) {
+/// `fingerprints` are of certificates that were read on the members' hosts. Their issuer, names and
+/// extensions do not matter. `name` replaces the dialed host.
+pub(super) fn client(
+    fingerprints: Vec<String>,
+    roots: RootCertStore,
+    name: Option<ServerName<'static>>,
+) -> trust::Builder {
+    trust::checking(move |server| {
+        if fingerprints.contains(&digest::bytes(server.leaf)) {
             // Such a member must not count as healthy, because its clients reject it.
-            if parse(end_entity)?.validity().not_after.timestamp() < now.as_secs().cast_signed() {
-                return Err(CertificateError::Expired.into());
-            }
-        } else {
-            let leaf = ParsedCertificate::try_from(end_entity)?;
-            verify_server_cert_signed_by_trust_anchor(
-                &leaf,
-                &self.roots,
-                intermediates,
-                now,
-                self.algorithms.all,
-            )?;
-            verify_server_name(&leaf, self.name.as_ref().unwrap_or(dialed))?;
+            return server.check_expiry();
         }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let certificate = parse(certificate)?;
-        let key = &certificate.public_key().subject_public_key.data;
-        // In TLS 1.2, a scheme does not determine the curve.
-        let schemes =
-            self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
-        let mut algorithms = schemes.flat_map(|(_, algorithms)| *algorithms);
-        if algorithms.any(|algorithm| {
-            algorithm.verify_signature(key, message, signature.signature()).is_ok()
-        }) {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        Err(CertificateError::BadSignature.into())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let key = parse(certificate)?.tbs_certificate.subject_pki.raw;
-        verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+        server.verify(&roots, name.as_ref())
+    })
 }
 
 #[cfg(test)]
@@ -99,7 +25,7 @@ mod tests {
     use std::sync::Arc;
 
     use rustls::{
-        ClientConfig, ServerConfig, SupportedProtocolVersion,
+        ServerConfig, SupportedProtocolVersion,
         crypto::aws_lc_rs::default_provider,
         pki_types::PrivateKeyDer,
         sign::{CertifiedKey, SingleCertAndKey},
@@ -124,17 +50,7 @@ mod tests {
             .expect("a version")
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
-        let verifier = Verifier {
-            fingerprints: vec![digest::bytes(pinned.cert.der())],
-            roots: RootCertStore::empty(),
-            name: None,
-            algorithms: provider.signature_verification_algorithms,
-        };
-        let client = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .expect("versions")
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
+        let client = client(vec![digest::bytes(pinned.cert.der())], RootCertStore::empty(), None)
             .with_no_client_auth();
         let (near, far) = tokio::io::duplex(1 << 16);
         let name = "localhost".try_into().expect("a name");

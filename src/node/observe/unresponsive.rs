@@ -3,16 +3,18 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
     time::{Duration, Instant},
 };
+
+use formats::mutex::held;
 
 const REMEMBERED: Duration = Duration::from_mins(1);
 
 static SINCE: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 
 fn since() -> MutexGuard<'static, BTreeMap<String, Instant>> {
-    SINCE.lock().unwrap_or_else(PoisonError::into_inner)
+    held(&SINCE)
 }
 
 pub(super) fn contains(endpoint: &str) -> bool {

@@ -4,12 +4,9 @@
 //! A static binary cannot load NSS modules, so this runs `getent`, or `id` if that is not
 //! installed.
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::PathBuf, sync::Mutex, time::Duration};
+
+use formats::mutex::held;
 
 use super::command;
 use crate::files::root::Root;
@@ -38,7 +35,7 @@ pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> 
     let getent = installed("getent");
     let has_getent = getent.is_some();
     let program = getent.or_else(|| installed("id"))?;
-    let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cache = || held(&CACHE);
     let cache_key = (program, table.to_owned(), key.to_owned());
     if let Some(fields) = cache().get(&cache_key) {
         return Some(fields.clone());

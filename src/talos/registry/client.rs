@@ -20,7 +20,7 @@ use crate::{
     endpoint::{self, Endpoint, is_same_server},
     error::{Error, RequestContext},
     reference::Repository,
-    response, tls,
+    response,
     token::{self, Access, Service, Tokens},
 };
 
@@ -133,7 +133,8 @@ impl<'a> Call<'a> {
 impl Registries {
     /// Creates a client without connecting.
     pub fn new(settings: Settings) -> Result<Self, Error> {
-        let tls = tls::config(settings.ca_pem.as_deref())?;
+        let roots = settings.ca_pem.as_ref().map(|pem| trust::roots(&String::from_utf8_lossy(pem)));
+        let tls = trust::public_client(roots.transpose()?);
         let builder = || {
             dns::client_builder()
                 .connect_timeout(CONNECT_TIMEOUT)

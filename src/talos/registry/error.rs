@@ -7,7 +7,6 @@ use crate::{
     digest::{Digest, DigestError},
     manifest::ManifestError,
     reference::{Reference, ReferenceError},
-    tls::CaError,
 };
 
 /// A local file or directory is not a valid image.
@@ -61,8 +60,8 @@ pub enum Error {
     #[error("{host:?} is not a valid registry host")]
     Host { host: String },
     /// The configured CA file is invalid.
-    #[error(transparent)]
-    Authority(#[from] CaError),
+    #[error("the CA file is invalid")]
+    Authority(#[from] trust::InvalidRoots),
     #[error("failed to create the HTTP client")]
     Client { source: reqwest::Error },
     #[error("failed to look up the credentials for {host}")]

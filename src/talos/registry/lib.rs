@@ -28,7 +28,6 @@ mod reference;
 mod response;
 mod source;
 mod tag;
-mod tls;
 mod token;
 
 pub use artifact::{Artifact, FoundArtifact, TITLE, hash};
@@ -45,4 +44,3 @@ pub use push::{Outcome, Pushed};
 pub use reference::{Reference, ReferenceError, Repository};
 pub use secret::Secret;
 pub use tag::Found;
-pub use tls::CaError;

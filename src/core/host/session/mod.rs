@@ -9,7 +9,7 @@ mod peer;
 
 use std::{
     io,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -23,6 +23,7 @@ use tokio::time::timeout;
 
 use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
 use dial::dial;
+use formats::mutex::held;
 use peer::Peer;
 
 use crate::{
@@ -257,7 +258,7 @@ impl Hop<'_> {
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
-        let verdict = verdict.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let verdict = held(&verdict).take();
         match (handshake, verdict) {
             (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
             (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),

@@ -1,10 +1,11 @@
 //! Verifies the server's host key, and rejects the channels that it opens.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use formats::mutex::held;
 use russh::{
     Channel,
     client::{self, ChannelOpenHandle, Msg},
@@ -103,8 +104,7 @@ impl client::Handler for Peer {
         let rejection = self.verify(presented);
         let is_trusted = rejection.is_none();
         let key = (!self.is_certified(presented)).then(|| presented.public_key());
-        *self.verdict.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(rejection.map_or(Ok(key), Err));
+        *held(&self.verdict) = Some(rejection.map_or(Ok(key), Err));
         Ok(is_trusted)
     }
 

@@ -1,6 +1,5 @@
 //! The backup formats, and the blocks that say where backups are stored and how they are encrypted.
 
-#![allow(missing_docs, reason = "a flattened field or a block has the description of its model")]
 #![allow(clippy::doc_markdown, reason = "doc comments are the descriptions in the schema")]
 
 mod access_key;

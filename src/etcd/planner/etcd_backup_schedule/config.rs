@@ -1,7 +1,5 @@
 //! The model of `etcd_backup_schedule`.
 
-#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
-
 use model::{Attr, Block, Model, Problems};
 
 use crate::{

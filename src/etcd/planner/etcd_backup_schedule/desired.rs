@@ -25,7 +25,6 @@ use crate::{
 
 /// The cluster or CA to back up.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Cluster {
     pub name: Name,
     /// Its unique ID.
@@ -84,7 +83,6 @@ pub struct Member {
 
 /// The validated configuration of a backup schedule, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
     pub name: Name,
     /// Unique ID; empty while the creation is being planned.

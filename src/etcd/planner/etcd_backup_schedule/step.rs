@@ -8,7 +8,6 @@ use crate::name::NodeKey;
 
 /// One step. Each step can safely be repeated or interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
     /// Writes the job, the secrets and the timers.
     Install { node: NodeKey },

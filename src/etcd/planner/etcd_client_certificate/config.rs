@@ -24,7 +24,6 @@ pub(super) const DIRECTORY: &str = "/etc/etcd-client/ssl";
 /// ~> **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the
 /// cluster still accepts a copy of them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
-#[allow(missing_docs, reason = "some descriptions are generated")]
 pub struct Config {
     #[tf(flatten = common())]
     pub common: Common,

@@ -20,7 +20,6 @@ use crate::{
 
 /// The cluster that accepts the certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Cluster {
     pub name: Name,
     /// Its ID, under which it is registered with its CA.
@@ -31,7 +30,6 @@ pub struct Cluster {
 
 /// The validated configuration of a client certificate, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
     pub name: Name,
     /// Unique ID; empty while the creation is being planned.

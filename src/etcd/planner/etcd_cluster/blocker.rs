@@ -43,7 +43,6 @@ impl fmt::Display for Location {
 /// A refresh compares whole plans (`steady::is_same`), so a blocker carries nothing that its
 /// message does not show.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Blocker {
     #[error("{node} is unreachable: {why}")]
     Unreachable { node: Location, why: String },
@@ -211,7 +210,6 @@ pub(crate) fn sentences(items: &[impl ToString]) -> Vec<String> {
 
 /// Why the cluster does not allow a membership change or an operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Obstacle {
     #[error(transparent)]
     Unsafe(#[from] Unsafe),
@@ -282,7 +280,6 @@ pub enum Obstacle {
 
 /// Why a host is the wrong machine for its node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Misplaced {
     #[error("it is a clone of the machine of node \"{0}\", with the same /etc/machine-id")]
     Clone(NodeKey),
@@ -304,7 +301,6 @@ pub enum Misplaced {
 
 /// How the data of the nodes has diverged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Split {
     #[error(
         "{} serves as a separate cluster from {}, and both accept writes. {}",

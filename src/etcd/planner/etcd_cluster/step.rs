@@ -30,7 +30,6 @@ pub enum Removal {
 /// A `tolerance` is the number of further failures that the cluster survives during the step. It is
 /// `None` if the other members are not a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "fields are documented where the name is not enough")]
 pub enum Step {
     /// Creates the user, directories, root certificate and issuer file, and claims the name and
     /// ports on the host.

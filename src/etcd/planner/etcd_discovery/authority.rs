@@ -4,7 +4,6 @@ use crate::observation::facts::PreviousCa;
 
 /// A step-ca service that this provider does not manage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct UnmanagedCa {
     pub host: String,
     pub unit: String,

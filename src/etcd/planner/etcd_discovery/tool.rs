@@ -6,7 +6,6 @@ use crate::observation::facts::Process;
 
 /// The tool that deployed a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Tool {
     /// A static pod that kubeadm created.
     Kubeadm,

@@ -1,7 +1,5 @@
 //! The attributes of `etcd_rbac`.
 
-#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
-
 use std::collections::BTreeMap;
 
 use model::{Attr, List, Map, Model, Problems, Type, Value, field::Data};

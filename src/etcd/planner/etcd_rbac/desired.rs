@@ -16,7 +16,6 @@ pub type Versions = BTreeMap<String, String>;
 
 /// The validated configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
     pub rules: Rules,
     pub password_versions: Versions,

@@ -35,7 +35,6 @@ impl Rules {
 
 /// Access to a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Permission {
     pub keys: Keys,
     pub access: Access,
@@ -50,7 +49,6 @@ impl fmt::Display for Permission {
 /// What a permission allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Access {
     Read,
     Write,
@@ -76,7 +74,6 @@ impl Access {
 
 /// The keys from `key` up to but excluding `range_end`, or only `key` if `range_end` is empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Keys {
     pub key: Vec<u8>,
     pub range_end: Vec<u8>,

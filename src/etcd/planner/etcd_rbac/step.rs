@@ -8,7 +8,6 @@ use super::rules::{Keys, Permission};
 /// run, so that access is granted before any is removed, and authentication is enabled only when
 /// all users exist.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
     Disable,
     CreateRole {

@@ -6,7 +6,6 @@ use super::timestamp::Timestamp;
 
 /// The result of `backup` for one schedule, or for a cluster that has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct BackupRun {
     pub cluster: String,
     pub schedule: Option<String>,
@@ -22,7 +21,6 @@ pub struct BackupRun {
 
 /// The backups of one cluster in a bucket, or in a directory on one host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct BackupListing {
     pub cluster: String,
     /// The cluster's folder. `None` if it has no backup schedule.
@@ -42,7 +40,6 @@ pub struct BackupListing {
 
 /// A complete backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct StoredBackup {
     /// Relative to the cluster's folder.
     pub path: String,
@@ -56,7 +53,6 @@ pub struct StoredBackup {
 
 /// A span in which every revision can be restored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct RecoveryWindow {
     /// It can be an earlier cluster with the same name.
     pub cluster_id: String,

@@ -1,7 +1,5 @@
 //! The model of `etcd_step_ca`.
 
-#![allow(missing_docs, reason = "the doc comments of a model are the descriptions in its schema")]
-
 use model::{Attr, Block, List, Map, Model};
 
 use crate::{

@@ -33,7 +33,6 @@ pub type View = crate::lifecycle::on_hosts::View<Desired>;
 
 /// The validated configuration of a CA, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
     pub name: Name,
     /// Unique ID; empty while the creation is being planned.

@@ -10,7 +10,6 @@ use crate::{
 
 /// The attributes that contain certificates, parsed but not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields have the names of the attributes")]
 pub struct Certificates {
     pub parent_root: Option<Certificate>,
     pub signed_chain: Vec<Certificate>,
@@ -19,7 +18,6 @@ pub struct Certificates {
 
 /// An existing CA that the creation imports.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Import {
     /// The key is write-only, so only the provider has it.
     Inline(Box<Certificate>),

@@ -6,7 +6,6 @@ use crate::{host::rendered_file::RenderedFile, name::Name};
 
 /// One managed object on a host. Paths are absolute.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Item {
     /// A system user.
     User {

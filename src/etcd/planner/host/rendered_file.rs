@@ -4,7 +4,6 @@ pub use formats::digest::sha256;
 
 /// A file's content and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct RenderedFile {
     /// Absolute path.
     pub path: String,

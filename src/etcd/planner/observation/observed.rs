@@ -140,6 +140,11 @@ impl Observed {
         private_state::store_with(self, Some(planned))
     }
 
+    /// The facts in private state, or none. Only a plan reports that it cannot be decoded.
+    pub fn stored(bytes: &[u8]) -> Self {
+        Self::load(bytes).ok().flatten().unwrap_or_default()
+    }
+
     /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a
     /// newer provider wrote it.
     pub fn load(bytes: &[u8]) -> Result<Option<Self>, TooNew> {

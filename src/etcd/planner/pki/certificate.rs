@@ -8,7 +8,6 @@ use super::name_constraints::NameConstraints;
 
 /// The properties of a certificate that the checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Certificate {
     /// Only this certificate, in PEM.
     pub pem: String,

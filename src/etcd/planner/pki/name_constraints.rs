@@ -52,7 +52,6 @@ impl Subtree {
 
 /// The extension of one CA certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields have the names of the RFC")]
 pub struct NameConstraints {
     pub permitted: Vec<Subtree>,
     pub excluded: Vec<Subtree>,

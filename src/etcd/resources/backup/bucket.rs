@@ -21,14 +21,12 @@ pub(crate) fn check(storage: &Storage) -> Problems {
 pub(crate) fn check_ca_certificate(s3: &S3Place) -> Problems {
     let mut problems = Problems::default();
     if let Some(pem) = s3.ca_certificate.known()
-        && store::web::check_certificates(pem).is_err()
+        && let Err(why) = trust::roots(pem)
     {
-        problems.error(
-            Storage::S3.member(S3Place::CA_CERTIFICATE),
-            "Invalid CA certificate",
-            "ca_certificate contains no PEM-encoded certificate. Pass the content of the file, as \
-             in file(\"ca.pem\").",
-        );
+        let place = Storage::S3.member(S3Place::CA_CERTIFICATE);
+        problems
+            .error(place, "Invalid CA certificate", diagnostics::sentence(&why.to_string()))
+            .hint("Pass the content of the file, as in file(\"ca.pem\").");
     }
     problems
 }

@@ -15,7 +15,7 @@ use super::config;
 use crate::{
     etcd_backup_schedule::EtcdBackupSchedule,
     on_hosts::Job,
-    remote::requests::{self, control, control_within, ensure},
+    remote::requests::{self, control, control_within, ensure, writing},
 };
 
 /// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its
@@ -38,13 +38,7 @@ pub(super) async fn install(
     let owner = desired.owner();
     let mut items = vec![secrets(job, key).await?];
     items.splice(0..0, requests::items(installed(desired, key)));
-    let request = EnsureRequest {
-        owner: owner.clone(),
-        id: desired.id.clone(),
-        manifest: Some(manifest.to_json()),
-        items,
-        ..EnsureRequest::default()
-    };
+    let request = EnsureRequest { items, ..writing(desired, Vec::new(), Some(manifest.to_json())) };
     ensure(hosts, key, request).await?;
 
     // A running timer picks up a new calendar expression only when it is restarted.

@@ -1,6 +1,6 @@
 //! Performs a client certificate's steps through the helper on each host.
 
-use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
+use host::proto::{Consumer, control_unit_request::Verb};
 use planner::{
     etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
     lifecycle::on_hosts::OnHosts as _,
@@ -40,13 +40,7 @@ pub(super) async fn install(
         record: desired.record.clone(),
     };
     let owner = desired.owner();
-    let request = EnsureRequest {
-        owner: owner.clone(),
-        id: desired.id.clone(),
-        manifest: Some(manifest.to_json()),
-        items: requests::items(installed(desired, &root)),
-        ..EnsureRequest::default()
-    };
+    let request = requests::writing(desired, installed(desired, &root), Some(manifest.to_json()));
     ensure(hosts, key, request).await?;
     for unit in units(desired) {
         for verb in [Verb::Enable, Verb::Start] {

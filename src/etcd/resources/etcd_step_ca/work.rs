@@ -37,7 +37,7 @@ use crate::{
         binaries,
         facts::{self, Facts},
         hosts::Hosts,
-        requests::{self, control, ensure, ensured},
+        requests::{self, control, ensure, ensured, writing},
     },
 };
 
@@ -122,12 +122,7 @@ impl CaWork<'_> {
     }
 
     fn request(&self, manifest: Option<String>) -> EnsureRequest {
-        EnsureRequest {
-            owner: self.desired.owner(),
-            id: self.desired.id.clone(),
-            manifest,
-            ..EnsureRequest::default()
-        }
+        writing(self.desired, Vec::new(), manifest)
     }
 
     async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {

@@ -17,8 +17,7 @@ use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
 pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Problems {
-    let (state, known) =
-        (&current.state, Observed::load(&current.private).ok().flatten().unwrap_or_default());
+    let (state, known) = (&current.state, Observed::stored(&current.private));
     let mut diagnostics = check::<K>(state);
     diagnostics.extend(generation::check::<K>(
         state,

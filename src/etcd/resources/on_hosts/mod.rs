@@ -331,7 +331,7 @@ fn stored<K: Kind>(
     ran: RunResult,
     diagnostics: Problems,
 ) -> Outcome<K::Config> {
-    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
+    let known = Observed::stored(&change.private);
     let mut observed = ran.observed.remembering(&known);
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();

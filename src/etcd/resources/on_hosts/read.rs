@@ -44,8 +44,7 @@ pub(super) async fn read<K: Kind>(
     }
     let what = titled::<K::Desired>(desired.name().as_str());
     let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
-    let before = Observed::load(&current.private).ok().flatten();
-    let before = before.unwrap_or_default();
+    let before = Observed::stored(&current.private);
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
     diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     let problems = K::Desired::check(Stage::Read, &view);

@@ -31,7 +31,7 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
 /// Refuses to replace a protected object. Core plans the new object with the private state of the
 /// old one, so this works even if the new one has other hosts, or values that are not known yet.
 pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Problems {
-    let known = Observed::load(private).ok().flatten().unwrap_or_default();
+    let known = Observed::stored(private);
     let mut owners = known.hosts.values().filter_map(|host| host.known()?.owner.as_ref());
     let replaced = ready(setup)
         .ok()

@@ -1,7 +1,6 @@
 //! Updates the helper that timers run, and nothing else.
 
 use futures::future::try_join_all;
-use host::proto::EnsureRequest;
 use planner::{
     host::item::Item,
     lifecycle::{
@@ -13,19 +12,14 @@ use planner::{
 use runtime::diagnostics::HostError;
 
 use super::Target;
-use crate::remote::requests::{ensure, items};
+use crate::remote::requests::{ensure, writing};
 
 /// It needs no lock of the resource, because it only moves a link, and never to an older version.
 pub(super) async fn repair<D: OnHosts>(
     target: &Target<D>,
     observed: &mut Observed,
 ) -> Result<(), HostError> {
-    let request = EnsureRequest {
-        owner: target.desired.owner(),
-        id: target.desired.id().to_owned(),
-        items: items(vec![Item::TimerHelper]),
-        ..EnsureRequest::default()
-    };
+    let request = writing(&target.desired, vec![Item::TimerHelper], None);
     let keys = outdated(observed).into_iter().map(|(key, _)| key);
     try_join_all(keys.map(|key| ensure(&target.hosts, key, request.clone())).collect::<Vec<_>>())
         .await?;

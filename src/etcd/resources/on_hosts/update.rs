@@ -69,7 +69,7 @@ pub(super) async fn update<K: Kind>(
         match try_update::<K>(setup, &part, &unidentified).await {
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
-                let known = Observed::load(&outcome.private).ok().flatten().unwrap_or_default();
+                let known = Observed::stored(&outcome.private);
                 change.private = known.store_planned(&passed);
                 change.prior = outcome.state.unwrap_or_default();
             }
@@ -92,7 +92,7 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Ve
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
-    let known = Observed::load(&change.private).ok().flatten().unwrap_or_default();
+    let known = Observed::stored(&change.private);
     if before.partial_updates(&configured, &Observed::default(), &known).is_empty() {
         return Vec::new();
     }
@@ -138,10 +138,10 @@ async fn try_update<K: Kind>(
     if facts.values().all(|fact| fact.known().is_none()) {
         return Err(unobserved(hosts, &facts, &failures));
     }
-    let known = Observed::load(&change.private).ok().flatten();
+    let known = Observed::stored(&change.private);
     let mut view = View {
         before: before.clone(),
-        known: known.unwrap_or_default(),
+        known,
         joining: before.as_ref().map(|before| desired.joining(before)).unwrap_or_default(),
         ..View::of(desired.clone(), Observed::of(facts))
     };

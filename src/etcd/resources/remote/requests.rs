@@ -9,7 +9,7 @@ use host::{
     },
     rpc,
 };
-use planner::name::NodeKey;
+use planner::{lifecycle::on_hosts::OnHosts, name::NodeKey};
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::remote::hosts::Hosts;
@@ -110,6 +110,16 @@ fn item(item: planner::host::item::Item) -> Item {
 /// A hint that points to a unit's journal.
 pub(crate) fn journal(unit: &str, host: &str) -> String {
     format!("run `journalctl -u {unit}` on {host} to see why.")
+}
+
+/// The request that writes a resource's items, and with them any new manifest.
+pub(crate) fn writing(
+    desired: &impl OnHosts,
+    planned: Vec<planner::host::item::Item>,
+    manifest: Option<String>,
+) -> EnsureRequest {
+    let (owner, id) = (desired.owner(), desired.id().to_owned());
+    EnsureRequest { owner, id, items: items(planned), manifest, ..EnsureRequest::default() }
 }
 
 /// Brings items on a host to the configured state.

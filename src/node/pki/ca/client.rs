@@ -1,17 +1,12 @@
 //! HTTPS clients that trust a single root.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
 use formats::pem;
 use provisioner::http::{MAX_RESPONSE_BYTES, text_up_to};
 use rustls::{
-    ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
-    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
+    ClientConfig,
+    pki_types::{PrivateKeyDer, ServerName, pem::PemObject},
 };
 
 use super::configuration::Configuration;
@@ -26,129 +21,21 @@ const CONNECT_TIMEOUT: Duration = SLOW_TIMEOUT;
 /// The default timeout of a whole request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Verifies the server certificate against a fixed name instead of the dialed address. Members on a
-/// CA's host have the same root, and all of that host's names and addresses.
-#[derive(Debug)]
-struct FixedName {
-    name: ServerName<'static>,
-    chain: Arc<WebPkiServerVerifier>,
-}
-
-impl FixedName {
-    /// The name as the certificate has it. Consumers do not know the `certificate_domain` of their
-    /// CA.
-    fn below_domain(&self, certificate: &[u8]) -> Option<ServerName<'static>> {
-        let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
-        let (names, ..) =
-            x509::names_of(&parsed.subject_alternative_name().ok()??.value.general_names);
-        names
-            .into_iter()
-            .find(|name| formats::domain::strip(name) == self.name.to_str())?
-            .try_into()
-            .ok()
-    }
-}
-
-impl ServerCertVerifier for FixedName {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _dialled: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let name = self.below_domain(end_entity);
-        self.chain.verify_server_cert(
-            end_entity,
-            intermediates,
-            name.as_ref().unwrap_or(&self.name),
-            ocsp_response,
-            now,
-        )
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chain.supported_verify_schemes()
-    }
-}
-
-/// Accepts any server. The response must be verified against a known hash.
-#[derive(Debug)]
-struct AnyServer(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AnyServer {
-    fn verify_server_cert(
-        &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _dialled: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
+/// The name as the certificate has it. Consumers do not know the `certificate_domain` of their CA.
+fn below_domain(name: &ServerName<'static>, certificate: &[u8]) -> Option<ServerName<'static>> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let (names, ..) = x509::names_of(&parsed.subject_alternative_name().ok()??.value.general_names);
+    names.into_iter().find(|own| formats::domain::strip(own) == name.to_str())?.try_into().ok()
 }
 
 /// A client that does not verify the server. Only for fetching a root whose fingerprint is known.
 pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let failed = |error: &dyn std::error::Error| {
-        Failed::internal("TLS", format!("setting up TLS failed: {}", chain(error)))
-    };
-    let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| failed(&error))?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyServer(provider)))
-        .with_no_client_auth();
-    with_tls(config)
+    with_tls(trust::checking(|_| Ok(())).with_no_client_auth())
 }
 
 /// A client that trusts only `root_pem`, with an optional client certificate and key. The server
-/// certificate is verified against `name`, or else the dialed host.
+/// certificate is verified against `name`, or else the dialed host. Members on a CA's host have
+/// the same root, and all of that host's names and addresses.
 pub(crate) fn client(
     root_pem: &str,
     identity: Option<(&str, &str)>,
@@ -157,28 +44,14 @@ pub(crate) fn client(
     let failed = |what: &str, error: &dyn std::error::Error| {
         Failed::internal(what, format!("{what} cannot be used: {}", chain(error)))
     };
-    let mut roots = RootCertStore::empty();
-    for root in pem::certificates(root_pem) {
-        let root = root.map_err(|error| failed("the root certificate", &error))?;
-        roots.add(root).map_err(|error| failed("the root certificate", &error))?;
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| failed("TLS", &error))?;
-    let builder = match name {
-        None => builder.with_root_certificates(roots),
-        Some(name) => {
-            let name = ServerName::try_from(name.to_owned())
-                .map_err(|error| failed("the name of the CA", &error))?;
-            let chain = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
-                .build()
-                .map_err(|error| failed("the root certificate", &error))?;
-            builder
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(FixedName { name, chain }))
-        }
-    };
+    let roots = trust::roots(root_pem).map_err(|error| failed("the root certificate", &error))?;
+    let (roots, name) =
+        (trust::store(roots), name.map(|name| ServerName::try_from(name.to_owned())));
+    let name = name.transpose().map_err(|error| failed("the name of the CA", &error))?;
+    let builder = trust::checking(move |server| {
+        let below = name.as_ref().and_then(|name| below_domain(name, server.leaf));
+        server.verify(&roots, below.as_ref().or(name.as_ref()))
+    });
     let config = match identity {
         None => builder.with_no_client_auth(),
         Some((certificates, key)) => {

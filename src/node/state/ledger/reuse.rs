@@ -3,7 +3,9 @@
 //! The ledger grows with the number of resources on a host, and a refresh needs it once for each of
 //! them. Both files are read on every call, so the result is never stale.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use formats::mutex::held;
 
 use super::{COPY, FILE, FORMAT, Ledger};
 use crate::files::root::Root;
@@ -19,7 +21,7 @@ pub(super) fn intact(root: &Root) -> Option<Arc<Ledger>> {
         return None;
     }
     // Held while parsing, so that concurrent callers parse only once.
-    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut last = held(&LAST);
     if let Some((known, ledger)) = last.as_ref()
         && *known == text
     {

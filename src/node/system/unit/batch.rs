@@ -3,7 +3,9 @@
 //! Terraform works on ten resources at once, and they share this helper. A batch always starts
 //! after its callers have joined, so no caller gets a result that is older than its request.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use formats::mutex::held;
 
 use crate::{failure::Failed, proto::failure::Kind};
 
@@ -14,10 +16,6 @@ pub(super) struct Batch<T> {
     running: Mutex<()>,
     /// The units of the next run, and the slot for its result.
     next: Mutex<Option<(Vec<String>, Answer<T>)>>,
-}
-
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl<T: Clone> Batch<T> {

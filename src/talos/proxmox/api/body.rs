@@ -16,6 +16,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
+use formats::mutex::held;
 use http_body::{Body, Frame, SizeHint};
 use tokio::io::{AsyncRead, ReadBuf};
 
@@ -41,7 +42,7 @@ impl Meter {
 
     /// Takes the source's read error. The HTTP client reports only that the body failed.
     pub(crate) fn fault(&self) -> Option<io::Error> {
-        self.fault.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take()
+        held(&self.fault).take()
     }
 }
 
@@ -106,7 +107,7 @@ impl FileBody {
 
     fn fail(&self, error: io::Error) -> io::Error {
         let copy = io::Error::new(error.kind(), error.to_string());
-        *self.meter.fault.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = Some(error);
+        *held(&self.meter.fault) = Some(error);
         copy
     }
 }

@@ -33,7 +33,6 @@ const UNUSABLE: [&str; 12] = [
 
 /// `bin_dir`, `config_dir` and `certificate_dir`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Directories {
     pub bin: String,
     pub config: String,

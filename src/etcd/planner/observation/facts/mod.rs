@@ -4,8 +4,6 @@
 //! requested is `None`, and a check that was not made is [`CheckResult::NotRun`]. Timestamps are
 //! Unix time in milliseconds. The JSON of these types is a stored format.
 
-#![allow(missing_docs, reason = "some names need no explanation")]
-
 mod check_result;
 mod etcd;
 mod file;

@@ -139,12 +139,7 @@ impl<'a> ClusterWork<'a> {
     }
 
     fn request(&self, items: Vec<Item>) -> EnsureRequest {
-        EnsureRequest {
-            owner: self.owner(),
-            id: self.desired.id.clone(),
-            items: requests::items(items),
-            ..EnsureRequest::default()
-        }
+        requests::writing(self.desired, items, None)
     }
 
     async fn ensure(&self, key: &NodeKey, items: Vec<Item>) -> Result<Ensure, HostError> {

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures::future::{join_all, try_join_all};
-use host::proto::EnsureRequest;
 use planner::etcd_cluster::{
-    ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum, names,
+    ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum,
     updated_records,
 };
 use runtime::{
@@ -70,12 +69,7 @@ async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
     };
     let manifests = updated_records(before, job.desired, observed);
     let writes = manifests.into_iter().map(|(key, manifest)| async move {
-        let request = EnsureRequest {
-            owner: names::owner(&job.desired.name),
-            id: job.desired.id.clone(),
-            manifest: Some(manifest.to_json()),
-            ..EnsureRequest::default()
-        };
+        let request = requests::writing(job.desired, Vec::new(), Some(manifest.to_json()));
         if let Err(error) = requests::ensure(&job.target.hosts, &key, request).await {
             tracing::warn!(
                 error = chain(&error),

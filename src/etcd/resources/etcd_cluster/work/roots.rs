@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use planner::{
-    etcd_cluster::{self as cluster, Observed, Overlap},
+    etcd_cluster::{Observed, Overlap},
     host::item::Item,
     name::NodeKey,
 };
@@ -54,11 +54,6 @@ pub(super) async fn ensure(
     key: &NodeKey,
     items: Vec<Item>,
 ) -> Result<(), HostError> {
-    let request = host::proto::EnsureRequest {
-        owner: cluster::names::owner(&job.desired.name),
-        id: job.desired.id.clone(),
-        items: requests::items(items),
-        ..host::proto::EnsureRequest::default()
-    };
+    let request = requests::writing(job.desired, items, None);
     requests::ensure(&job.target.hosts, key, request).await.map(|_| ())
 }

@@ -18,7 +18,6 @@ use crate::{
 
 /// The cluster as this host last knew it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Manifest {
     /// The format version, currently 1. Newer formats are not read.
     pub format: u32,
