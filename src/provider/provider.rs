@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use etcd_resources::{Etcd, EtcdConfig};
+use formats::mutex::held;
 use host::{Dial, HelperSource};
 use model::{Model, Path, Problems, Schema, Value};
 use runtime::{
-    mutex::held,
     session::Session,
     ssh::{Logins, SshConfig},
 };

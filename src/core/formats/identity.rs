@@ -19,7 +19,8 @@
 //! - Nothing stops A from serving its old data to clients that still reach it.
 //!
 //! A single host that was replaced has the current identity. Its timers stop for another reason:
-//! they act only while the member on their own host completes a linearizable read.
+//! they act only while the member on their own host completes a linearizable read. Only an operator
+//! can force a backup without one.
 
 use std::{cmp::Ordering, fmt};
 

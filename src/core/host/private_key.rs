@@ -69,7 +69,8 @@ fn decode_putty(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, KeyE
     }
 }
 
-/// The first private key block of a text.
+/// The first private key block of a text. The `pem` crate reads no escaped line breaks, and leaves
+/// copies of a key in memory.
 struct Pem {
     label: String,
     /// Cipher name and IV of OpenSSL's traditional encryption (RFC 1423).
@@ -145,7 +146,8 @@ impl Pem {
 
     /// russh reads these formats only from PEM.
     fn parse_der(&self, der: &[u8], passphrase: Option<&str>) -> Option<PrivateKey> {
-        let pem = formats::pem::encode(&self.label, der);
+        let (label, base64) = (&self.label, Zeroizing::new(STANDARD.encode(der)));
+        let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", *base64);
         decode_secret_key(&Zeroizing::new(pem), passphrase).ok()
     }
 }

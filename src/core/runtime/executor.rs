@@ -13,6 +13,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use formats::mutex::held;
 use futures::future::{join, join_all};
 use tokio::{
     sync::watch,
@@ -20,7 +21,7 @@ use tokio::{
 };
 use tracing::{Level, debug, enabled, info, warn};
 
-use crate::{mutex::held, progress::beside};
+use crate::progress::beside;
 
 /// The interface between a resource and the executor.
 #[async_trait]

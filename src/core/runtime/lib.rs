@@ -11,5 +11,3 @@ pub mod progress;
 pub mod session;
 pub mod setup;
 pub mod ssh;
-
-pub use formats::mutex;

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use formats::mutex::held;
 use host::{Node, proto::ObserveRequest};
 use indicatif::{BinaryBytes, MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
 use tokio::{
@@ -15,8 +16,6 @@ use tokio::{
 };
 use tokio_util::io::InspectReader;
 use tracing::{Level, Span, debug, enabled, info};
-
-use crate::mutex::held;
 
 /// The time between two lines about the same transfer. A shorter transfer logs none.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);

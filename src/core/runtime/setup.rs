@@ -2,10 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
+use formats::mutex::held;
 use model::{Path, Problem, Problems, State};
 use tf_plugin::provider::{Current, Outcome};
-
-use crate::mutex::held;
 
 pub enum Setup<C> {
     /// Not configured; only validation is possible.

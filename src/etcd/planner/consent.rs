@@ -1,13 +1,13 @@
 //! Consent: the disruptions that a plan announced, and that its apply may therefore cause.
 //!
-//! An apply does not replay its plan. It observes the cluster and plans again before each wave,
-//! because a saved plan can be hours old. Without a limit, an approved change of a timer could turn
-//! into the removal of a member.
+//! An apply does not replay its plan. It observes the cluster and plans again before each wave of
+//! steps, because a saved plan can be hours old. Without a limit, an approved change of a timer
+//! could turn into the removal of a member.
 //!
 //! So the plan passes each disruptive step to its apply as a grant: its kind, its node, its target,
 //! and the number of further failures that the cluster tolerates meanwhile. Grants travel in the
 //! private state, and the wording of `change_plan` decides nothing. Other steps, such as writing a
-//! file or starting a stopped member, need no grant. Neither does a creation.
+//! file or starting a stopped member, need no grant. Neither does the creation of a cluster.
 //!
 //! For example, a plan restarts five healthy members, and promises that each restart tolerates one
 //! more failure. Before the apply:

@@ -9,11 +9,12 @@ use std::{
     },
 };
 
+use formats::mutex::held;
 use host::{HostKey, Secret, SshTarget};
 use model::Problem;
 use planner::{pki::certificate::Certificate, release::checksums::Archives};
 use provisioner::token::Signer;
-use runtime::{mutex::held, session::Session, setup};
+use runtime::{session::Session, setup};
 
 use crate::{download::Downloads, state_index::InState};
 

@@ -135,6 +135,7 @@ impl DataSource<Config> for EtcdBackups {
         let place = config.s3.or_default();
         let mut problems = near_misses(&place, &Attr::Null);
         problems.extend(check_ca_certificate(&place));
+        problems.extend(config.s3.known().map(S3Place::errors).unwrap_or_default());
         problems
     }
 
@@ -160,12 +161,8 @@ async fn find(config: &Config) -> Result<Config, Problem> {
                       backup schedule.";
         Problem::error("Missing s3 block", detail)
     })?;
-    let (mut found, mut problems) = (Problems::new(), Problems::new());
-    let settings = place.checked(&mut found);
-    problems.extend_in(Config::S3, found);
-    if let Some(error) = problems.errors().0.into_iter().next() {
-        return Err(error);
-    }
+    // Core has validated the known values.
+    let settings = place.checked(&mut Problems::new());
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
     let mut catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;

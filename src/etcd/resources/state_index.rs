@@ -10,11 +10,11 @@ use std::{
     time::Duration,
 };
 
+use formats::mutex::held;
 use planner::{
     config::common::Common,
     observation::{facts::Fact, observed::Facts},
 };
-use runtime::mutex::held;
 use tokio::{sync::watch, time::timeout};
 
 /// How long a planned removal waits for other removals that Core may be planning concurrently.

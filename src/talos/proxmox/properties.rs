@@ -27,7 +27,10 @@ fn every_spelling_of_a_fingerprint_has_the_same_digits() {
         let Ok(fingerprint) = text.parse::<Fingerprint>() else {
             return false;
         };
-        let digits = |text: &str| text.trim().replace(':', "").to_uppercase();
+        let digits = |text: &str| {
+            let value = text.rsplit('=').next().unwrap_or_default();
+            value.replace([':', ' ', '\u{feff}'], "").trim().to_uppercase()
+        };
         assert_eq!(digits(&fingerprint.to_string()), digits(text));
         true
     });

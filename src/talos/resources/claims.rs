@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use runtime::mutex::held;
+use formats::mutex::held;
 use talos_planner::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 

@@ -8,7 +8,7 @@ use std::{
 
 use formats::{
     endpoint::{Endpoint, has_scheme},
-    text::{decode, normalize_pem, word},
+    text::{decode, word},
 };
 use model::{Attr, AttributeName, Problems};
 use planning::config::{endpoint::check_base, secret::check_password};
@@ -92,7 +92,7 @@ fn file(
 ) -> Option<String> {
     let path = ssh::at_home(path.as_deref()?);
     input::read(&path, input::TEXT_FILE_BYTES)
-        .map(|bytes| normalize_pem(&decode(bytes)))
+        .map(decode)
         .map_err(|error| {
             let detail = format!("Cannot read {}: {error}.", path.display());
             report_invalid(place, name, detail, diagnostics);

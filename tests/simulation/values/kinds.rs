@@ -54,7 +54,7 @@ const KINDS: &[(Kind, &str)] = &[
     (Other, "accept_losses retire key_mode reload_unit take_over_unit may_issue roles users"),
     (Other, "access key permission.prefix range_end certificate_domain metrics_address no_proxy"),
     (Other, "architecture bootloader image_format format mode platform engine storage transfer"),
-    (Other, "extensions kernel_args meta options file_name artifact_id proxy_command"),
+    (Other, "extensions kernel_args meta options names file_name artifact_id proxy_command"),
     // Formats that only one parser reads, and whose variants are in the tests of that parser.
     (Other, "schedule to_time from schematic csr version talos_version kubernetes_version"),
     (Other, "repository artifact_repository image imager base_installer extension_images tag oci"),
@@ -67,8 +67,9 @@ const KINDS: &[(Kind, &str)] = &[
     (Other, "passphrase.value restore.passphrase hosts builder.host"),
 ];
 
-/// Objects that another resource has written.
-const HANDLES: [&str; 3] = [".cluster.", ".issuer.nodes.", "etcd_backup_schedule.issuer."];
+/// Objects that another resource has written, and `nodes` that only override SSH settings.
+const HANDLES: [&str; 5] =
+    [".cluster.", ".issuer.nodes.", "schedule.issuer.", "etcd_rbac.nodes.", "etcd_snapshot.nodes."];
 
 pub(super) fn of(path: &str) -> Option<Kind> {
     if HANDLES.iter().any(|handle| path.contains(handle)) {

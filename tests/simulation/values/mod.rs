@@ -95,6 +95,14 @@ async fn urls() {
 }
 
 #[tokio::test]
+async fn no_part_of_a_password_in_a_url_is_printed() {
+    for place in places_of(&[Kind::BucketUrl]) {
+        let found = text(&place.report(None, "https://ci:s3cret?x@a.example").await);
+        assert!(found.contains("Invalid URL") && !found.contains("s3cret"), "{found}");
+    }
+}
+
+#[tokio::test]
 async fn buckets() {
     let variants = [
         ("backups\n", ""),

@@ -42,7 +42,8 @@ fn required(name: &str) -> Json {
         "talos_artifact_copy" => json!({ "source": required("source"), "local_file": "/a.iso" }),
         "source" => json!({
             "url": "https://a.example/a.iso", "sha256": "ab".repeat(32), "format": "iso",
-            "artifact_id": "ab".repeat(32), "file_name": "a.iso",
+            "artifact_id": "ab".repeat(32), "file_name": "a.iso", "talos_version": "v1.11.5",
+            "platform": "nocloud", "architecture": "amd64",
         }),
         "issuer" => json!({
             "name": "corp", "urls": ["https://ca.example"], "root_fingerprint": "ab".repeat(32),

@@ -6,7 +6,7 @@
 //!
 //! All that one [`ClusterIdentity`] has written is a *history*. The [`Lineage`] of a cluster is its
 //! own incarnations and the clusters that it was restored from. A history starts at its marker or
-//! its first snapshot, and that ends the earlier ones. For example:
+//! its first snapshot, and that ends the earlier ones of its lineage. For example:
 //!
 //! | Time | Snapshot of | Note |
 //! |---|---|---|
@@ -18,9 +18,9 @@
 //! - With the state of `ar2`, `latest` is the snapshot of 11:00 with its deltas. A restore to 10:30
 //!   uses the snapshot of 10:00 and the deltas of `a`.
 //! - With an outdated state of `a`, `latest` is refused, because a later incarnation has backups.
-//! - Without a state, it is refused, because either `a` or `d` could be meant.
-//! - If the marker of `ar2` is deleted, it is refused too: `a` has outlived that recovery, which
-//!   may have been abandoned.
+//! - Without a state, it is refused, because either `ar2` or `d` could be meant.
+//! - If the marker of `ar2` is deleted, it is refused too, even without the drill: `a` has written
+//!   after `ar2` with no marker to stop it, so that recovery may have been abandoned.
 //!
 //! A refusal lists the choices, and a snapshot that `restore.from` names is taken from any history.
 //! `latest` skips a snapshot without a manifest, one that is dated in the future, and one that was

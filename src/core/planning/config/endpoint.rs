@@ -24,6 +24,7 @@ pub fn check_base(place: impl Into<Path>, url: &str, problems: &mut Problems) {
         Ok(_) => return,
         Err(why) => why.to_string(),
     };
-    let shown = url.split('?').next().unwrap_or_default();
+    // The user and the query may contain a secret.
+    let shown = url.rsplit('@').next().and_then(|rest| rest.split('?').next()).unwrap_or_default();
     problems.error_if_new(place, SUMMARY, format!("{shown:?} is not a valid URL: {why}."));
 }

@@ -22,7 +22,7 @@ pub use self::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
     settings::Settings,
 };
-use crate::mutex::held;
+use formats::mutex::held;
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
 type MachineKey = (String, Option<i64>, Option<String>, Option<String>);

@@ -13,8 +13,9 @@ use std::{
     time::Duration,
 };
 
+use formats::mutex::held;
+
 use super::at_home;
-use crate::mutex::held;
 
 /// Appended to the configuration as a last value, because `ssh -G` does not mark its defaults.
 const UNSET: &str = "/nonexistent/unset";

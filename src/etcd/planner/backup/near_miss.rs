@@ -5,7 +5,7 @@
 //! whatever only reads backups warns about them, and refuses none.
 
 use formats::{endpoint::Endpoint, text::word};
-use model::{Attr, Problems};
+use model::{Attr, Model as _, Problems};
 use planning::config::endpoint::check_base;
 
 use super::{keys::Keys, s3::S3Place, storage::Storage};
@@ -58,5 +58,17 @@ impl Storage {
     /// See [`near_misses`].
     pub fn near_misses(&self) -> Problems {
         near_misses(&self.s3.or_default().place, &self.keys.kms_endpoint)
+    }
+}
+
+impl S3Place {
+    /// The errors of an `s3` block, once it is known.
+    pub fn errors(&self) -> Problems {
+        let (mut found, mut problems) = (Problems::new(), Problems::new());
+        if self.to_value().is_wholly_known() {
+            self.checked(&mut found);
+        }
+        problems.extend_in(Storage::S3, found);
+        problems
     }
 }

@@ -133,7 +133,10 @@ impl RestoreConfig {
     /// Validates a configuration, which alone has the access keys. A near miss stays a warning.
     pub fn check(&self) -> Problems {
         let (s3, kms) = (self.source.s3.or_default(), self.source.kms_credentials.or_default());
-        let mut problems = super::near_misses(&s3.place, &self.kms_endpoint);
+        let mut problems = self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
+        // An unused block has never been refused.
+        problems.set_severity(model::Severity::Warning);
+        problems.extend(super::near_misses(&s3.place, &self.kms_endpoint));
         problems.extend_in(RestoreSource::KMS_CREDENTIALS, kms.key.check());
         problems.extend_in(RestoreSource::S3, s3.key.check());
         problems

@@ -29,5 +29,6 @@ pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
 pub(crate) use plan::drift_on;
 pub use plan::plan;
+pub use point_in_time::read_interval;
 pub use schedule::check as check_schedule;
 pub use step::{Manifest, Step};

@@ -35,16 +35,7 @@ pub(super) fn read(
                       only in a bucket. Add an s3 block.";
         problems.error(BLOCK, "Point-in-time recovery needs a bucket", detail);
     }
-    let interval_ms = duration::milliseconds(config.interval.as_deref().unwrap_or("1m"));
-    let minutes =
-        MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
-    if minutes.is_none() {
-        let detail = format!(
-            "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.{}",
-            duration::spelling(config.interval.as_deref().unwrap_or_default())
-        );
-        problems.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
-    }
+    let minutes = read_interval(config, problems);
     // The default never keeps data for longer than the retention block allows.
     let default_days = schedule.days.map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
     if config.days.is_null() && (1..DEFAULT_DAYS).contains(&default_days) {
@@ -62,6 +53,21 @@ pub(super) fn read(
         problems.error(BLOCK.member(PointInTimeConfig::DAYS), "Invalid number of days", detail);
     }
     Some(Deltas { interval_s: minutes? * 60, days: days? })
+}
+
+/// Validates the interval, and returns it in minutes.
+pub fn read_interval(config: &PointInTimeConfig, problems: &mut Problems) -> Option<u32> {
+    let interval_ms = duration::milliseconds(config.interval.as_deref().unwrap_or("1m"));
+    let minutes =
+        MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
+    if minutes.is_none() {
+        let detail = format!(
+            "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.{}",
+            duration::spelling(config.interval.as_deref().unwrap_or_default())
+        );
+        problems.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
+    }
+    minutes
 }
 
 /// The timer's calendar expression. It is in UTC, so that all hosts start together.

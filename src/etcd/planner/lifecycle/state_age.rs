@@ -7,7 +7,7 @@
 //! So each completed update that reaches the hosts raises `generation`. It stores the number in the
 //! state and on the hosts, there with a digest of its configuration. A state is behind if any
 //! reachable host has a higher number for its ID. A refresh never raises the state's number, and a
-//! failed apply raises neither.
+//! failed update in place raises neither.
 //!
 //! For example, an apply grows a cluster from three nodes to five, as generation 2. Then a copy of
 //! the state with generation 1 is used:
@@ -17,7 +17,8 @@
 //! - With the configuration of three nodes, the plan is refused, and so is a destroy.
 //!
 //! Had that apply changed only a cluster's patch version, tuning, or the trigger of a restart or a
-//! renewal, the copy could revert it, with a warning. Those put no data and no access at risk.
+//! renewal, the copy could revert it, with a warning. Those put no data and no access at risk, and
+//! the hosts store a second digest without them.
 //!
 //! A state without a number, from a release before 0.4.0, is taken as current. An import takes the
 //! number of the hosts. If no host in a cluster's state has the cluster any more, there is no

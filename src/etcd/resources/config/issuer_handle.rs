@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, Problems, field::Field as _};
+use model::{Attr, AttributeName, Problems, field::Field as _};
 use planner::{
     config::{
         endpoint::check_base,
@@ -106,12 +106,16 @@ pub(crate) fn warn(handle: &IssuerHandle) -> Problems {
         for url in urls {
             check_base(IssuerHandle::ATTRIBUTE, &url, &mut problems);
         }
-        if handle.root_fingerprint.as_deref().is_some_and(|text| fingerprint(text).is_none()) {
-            let detail = "Use the SHA-256 that `step certificate fingerprint` prints for the root.";
-            problems.warning(IssuerHandle::ATTRIBUTE, "Invalid root_fingerprint", detail);
-        }
+        check_fingerprint(IssuerHandle::ATTRIBUTE, &handle.root_fingerprint, &mut problems);
     }
     problems
+}
+
+pub(crate) fn check_fingerprint(place: AttributeName, text: &Attr<String>, found: &mut Problems) {
+    if text.as_deref().is_some_and(|text| fingerprint(text).is_none()) {
+        let detail = "Use the SHA-256 that `step certificate fingerprint` prints for the root.";
+        found.warning(place, "Invalid root_fingerprint", detail);
+    }
 }
 
 fn parse(handle: &IssuerHandle) -> Option<Handle> {

@@ -6,7 +6,7 @@ use std::{
     sync::Mutex as Shared,
 };
 
-use runtime::mutex::held;
+use formats::mutex::held;
 
 use super::*;
 

@@ -1,12 +1,16 @@
 //! Converts a configuration or a state to the planner's types.
 
 use formats::endpoint::Endpoint;
-use model::{Attr, AttributeName, Model as _, Problems, field::Field, json};
+use model::{Attr, AttributeName, Model as _, Problems, Value, field::Field, json};
 use planner::{
-    backup::{Proxy, Secrets, Storage},
-    config::common::{Common, record},
+    backup::{Proxy, S3Upload, Secrets, Storage},
+    config::{
+        common::{Common, record},
+        node,
+    },
     etcd_backup_schedule::{
         Cluster, Config, Desired, PingConfig, RehearsalConfig, RetentionConfig, check_schedule,
+        read_interval,
     },
     name::NodeKey,
     text::word,
@@ -225,13 +229,17 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         None => cluster_handle::identify(cluster, diagnostics),
     };
     // A first plan does not know the cluster yet.
-    let s3 = config.storage.s3.known();
-    if source.is_none()
-        && s3.is_some_and(|s3| {
-            s3.place.to_value().is_wholly_known() && s3.sse.to_value().is_wholly_known()
-        })
-    {
-        config.storage.bucket(diagnostics);
+    if source.is_none() {
+        let is_known = |s3: &S3Upload| {
+            [s3.place.to_value(), s3.sse.to_value()].iter().all(Value::is_wholly_known)
+        };
+        if config.storage.s3.known().is_some_and(is_known) {
+            config.storage.bucket(diagnostics);
+        }
+        if !is_invalid && !nodes.is_unknown {
+            node::resolve(nodes, diagnostics);
+        }
+        read_interval(&config.point_in_time_recovery.or_default(), diagnostics);
     }
     let desired = source.and_then(|of_cluster| {
         let mut problems = Problems::default();
@@ -265,7 +273,7 @@ mod tests {
 
     #[test]
     fn a_bucket_is_checked_while_the_cluster_is_unknown() {
-        let mut s3 = planner::backup::S3Upload::default();
+        let mut s3 = S3Upload::default();
         (s3.place.bucket, s3.place.region) = ("s3://acme/prod".into(), "eu-central-1".into());
         let mut config = Config { cluster: Attr::unknown(), ..Config::default() };
         config.storage.s3 = s3.into();

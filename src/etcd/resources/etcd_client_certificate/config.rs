@@ -4,7 +4,7 @@ use model::{Model as _, Problem, Problems};
 use planner::{
     config::{
         common::{Common, record},
-        node::check_sans,
+        node::{self, check_sans},
     },
     etcd_client_certificate::{Cluster, Config, Desired},
     pki::{common_name, renewal::read_lifetime},
@@ -65,6 +65,9 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
     };
     if known.is_none() {
         common_name::check(config.common_name.as_deref(), diagnostics);
+        if !is_invalid && !nodes.is_unknown {
+            node::resolve(&nodes, diagnostics);
+        }
         check_sans(&Config::SANS.into(), &config.sans.to_vec(), diagnostics);
         read_lifetime(config.certificate_lifetime.as_deref(), diagnostics);
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);

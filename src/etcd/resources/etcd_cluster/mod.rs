@@ -99,6 +99,7 @@ impl Kind for EtcdCluster {
         problems
     }
 
+    /// Only plans call this, so it can forget what a recreation restores again.
     fn set_derived(state: &mut Config, desired: &Desired) {
         if desired.change.predecessor.is_some() {
             state.expect_restore();

@@ -4,6 +4,7 @@
 use std::{fmt, mem, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
+use formats::mutex::held;
 use model::{Problem, Problems};
 use planner::{
     etcd_rbac::{
@@ -15,7 +16,6 @@ use planner::{
 use runtime::{
     diagnostics::{self, HostError, ToProblem as _},
     executor::{self, Ensure, Error, Limits, Next, Retry, Work},
-    mutex::held,
 };
 use tokio::time::timeout;
 

@@ -58,6 +58,11 @@ impl Kind for EtcdStepCa {
 
     fn check_configuration(config: &Config) -> Problems {
         let mut problems = Problems::new();
+        issuer_handle::check_fingerprint(
+            Config::RESTORE,
+            &config.restore.or_default().root_fingerprint,
+            &mut problems,
+        );
         problems
             .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
         problems

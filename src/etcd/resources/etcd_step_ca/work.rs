@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
-use formats::unit_state::ActiveState;
+use formats::{mutex::held, unit_state::ActiveState};
 use futures::future::join_all;
 use host::{
     proto::{
@@ -24,7 +24,6 @@ use planner::{
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Limits, Next, Retry, Work},
-    mutex::held,
 };
 use tokio::time::{Instant, timeout};
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use formats::mutex::held;
 use host::proto::ObserveRequest;
 use model::{Path, Problem, Problems, Severity};
 use planner::{
@@ -9,10 +10,7 @@ use planner::{
     name::NodeKey,
     observation::facts::Fact,
 };
-use runtime::{
-    diagnostics::{HostError, ToProblem, sentence},
-    mutex::held,
-};
+use runtime::diagnostics::{HostError, ToProblem, sentence};
 
 use crate::{
     context::Context,

@@ -9,11 +9,11 @@ use std::{
 };
 
 use async_trait::async_trait;
+use formats::mutex::held;
 use planner::{name::NodeKey, observation::observed::Observed};
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Limits, Next, Retry, Work},
-    mutex::held,
 };
 
 use super::{Job, Kind, RunResult, observe_all, run};

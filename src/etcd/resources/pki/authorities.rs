@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use formats::mutex::held;
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
     etcd_step_ca::{Config, Desired},
     lifecycle::on_hosts::owner,
     pki::{certificate::Certificate, issuer::Issuer},
 };
-use runtime::mutex::held;
 use tokio::time::timeout;
 
 use crate::{context::Context, remote::hosts::Hosts, x509::ca_certificate::parse};

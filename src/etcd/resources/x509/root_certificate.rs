@@ -20,10 +20,9 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
 /// description above it.
 pub(crate) fn only(text: &str) -> Option<(String, String)> {
     let text = &planner::text::normalize_pem(text);
-    let der = pem::first(pem::CERTIFICATE, text)?;
-    let fingerprint = sha256(&der);
-    rustls::RootCertStore::empty().add(der.into()).ok()?;
+    let fingerprint = sha256(trust::roots(text).ok()?.first()?);
     let pem = find(text, &fingerprint)?;
+    // Also a block that no parser would read, because it may be a key.
     (text.matches("-----BEGIN ").count() == 1).then_some((fingerprint, pem))
 }
 

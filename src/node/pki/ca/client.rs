@@ -44,7 +44,9 @@ pub(crate) fn client(
     let failed = |what: &str, error: &dyn std::error::Error| {
         Failed::internal(what, format!("{what} cannot be used: {}", chain(error)))
     };
-    let roots = trust::roots(root_pem).map_err(|error| failed("the root certificate", &error))?;
+    // A member without TLS has no root.
+    let roots = if root_pem.is_empty() { Ok(Vec::new()) } else { trust::roots(root_pem) };
+    let roots = roots.map_err(|error| failed("the root certificate", &error))?;
     let (roots, name) =
         (trust::store(roots), name.map(|name| ServerName::try_from(name.to_owned())));
     let name = name.transpose().map_err(|error| failed("the name of the CA", &error))?;

@@ -1,7 +1,7 @@
 //! Findings about the registry tags of the installer and of the OCI artifact.
 
 use model::Path;
-use planning::{fact::Fact, text::ADDRESS};
+use planning::fact::Fact;
 
 use super::Finding;
 use crate::{
@@ -113,7 +113,7 @@ fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> F
         format!(
             "{place} points to {}, a build of the same image with SHA-256 {}, but this resource \
              has {}. To use the registry's build everywhere, apply with -replace=ADDRESS. To keep \
-             this build, delete the tag from the registry or use another repository. {ADDRESS}",
+             this build, delete the tag from the registry or use another repository.",
             actual.digest,
             actual.sha256.as_deref().unwrap_or_default(),
             bytes.map(|bytes| &*bytes.sha256).unwrap_or_default()

@@ -1,7 +1,8 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
-use formats::endpoint::Endpoint;
+use formats::endpoint::{Endpoint, InvalidUrl};
 use model::{AttributeName, Model, Problems};
+use planning::config::endpoint::check_base;
 
 use super::{
     destinations::{check_destinations, file_name, targets},
@@ -103,7 +104,7 @@ fn members(source: &Handle, problems: &mut Problems) {
         );
     };
     if let Some(url) = source.url.known()
-        && let Err(why) = Endpoint::parse(url)
+        && let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(url)
     {
         wrong(Handle::URL, url, &format!("It is not a valid URL: {why}."));
     }
@@ -122,6 +123,11 @@ fn members(source: &Handle, problems: &mut Problems) {
     }
     if source.size_bytes.known() == Some(&0) {
         wrong(Handle::SIZE_BYTES, "0", "It must be greater than 0.");
+    }
+    if let Some(url) = source.url.known()
+        && let Err(InvalidUrl::Syntax(_)) = Endpoint::parse(url)
+    {
+        check_base(CopyConfig::SOURCE, url, problems);
     }
 }
 

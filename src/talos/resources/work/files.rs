@@ -5,9 +5,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use formats::mutex::held;
 use model::Problem;
 use proxmox::{Distribution, NodeStorage, Transfer, Watch};
-use runtime::{mutex::held, progress::Progress};
+use runtime::progress::Progress;
 use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 
 use super::{ArtifactWork, fetch::is_zstd};

@@ -17,10 +17,10 @@ use std::{
 };
 
 use async_trait::async_trait;
+use formats::mutex::held;
 use model::{Problem, Problems};
 use runtime::{
     executor::{Ensure, Next, Retry, Work},
-    mutex::held,
     progress::Progress,
 };
 use talos_planner::{

@@ -4,7 +4,7 @@ use formats::backup::access::Rules;
 use model::Problem;
 
 use crate::{
-    etcd_cluster::{render::running::as_it_runs, state::cluster::ClusterState},
+    etcd_cluster::{change::Desired, render::running::as_it_runs, state::cluster::ClusterState},
     name::NodeKey,
     observation::facts::UnitFact,
 };
@@ -66,20 +66,25 @@ impl<'a> NodeRestore<'a> {
 /// have, or else those that are saved beside the backup.
 ///
 /// # Errors
-/// The saved ones are needed, and are unusable for a reason that the plan did not announce.
+/// The saved ones are needed, and have a `fault` that the plan did not announce.
 pub fn restored_rules(
+    desired: &Desired,
+    is_resumed: bool,
     on_hosts: impl Iterator<Item = Rules>,
-    saved: Result<Option<Rules>, &str>,
+    saved: Option<&Rules>,
+    fault: Option<&str>,
 ) -> Result<Option<Rules>, Problem> {
-    let newest = on_hosts.max_by_key(|rules| rules.revision);
-    newest.map_or(saved, |rules| Ok(Some(rules))).map_err(|why| {
-        let cause = format!(
-            "the record {why}, so the restore would bring back the users and roles of the \
-             snapshot, which the plan did not announce"
-        );
-        let hint = "No data was replaced. Make the record readable, or plan again to accept that.";
-        Problem::refusal(cause, hint)
-    })
+    match (on_hosts.max_by_key(|rules| rules.revision), saved, fault) {
+        (newest, ..) if newest.is_some() || is_resumed || !desired.keeps_rules() => Ok(newest),
+        (_, None, Some(why)) => Err(Problem::refusal(
+            format!(
+                "the record {why}, so the restore would bring back the users and roles of the \
+                 snapshot, which the plan did not announce"
+            ),
+            "No data was replaced. Make the record readable, or plan again to accept that.",
+        )),
+        _ => Ok(saved.cloned()),
+    }
 }
 
 #[cfg(test)]

@@ -69,12 +69,12 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
     let peer_url = member.peer_urls.first()?;
     let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
-    let host = Endpoint::split(peer_url).filter(|url| url.scheme == "https")?.host;
+    let url = Endpoint::split(peer_url).filter(|url| url.scheme == "https")?;
     Some(Former {
         key,
-        host: host.to_owned(),
+        host: url.authority.strip_suffix(&format!(":{}", url.port?))?.to_owned(),
         peer_url: peer_url.clone(),
-        client_url: address::https(host, state.desired.client_port),
+        client_url: address::https(url.host, state.desired.client_port),
         is_live: state.hosts().any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })

@@ -24,8 +24,9 @@
 //! one. Of three with one dead, the dead one may be removed, and a healthy one may not.
 //!
 //! Where the rule can never hold, the plan announces an outage instead: for a single member, a
-//! restore, and a CA rotation with a bare quorum. Two voters are otherwise never restarted. `lint`
-//! states these rules a second time, and checks every wave against them.
+//! restore, a forced new cluster, members that have lost their addresses, and a CA rotation in one
+//! apply with a bare quorum. A cluster of two voters is otherwise never restarted. `lint` states
+//! these rules a second time, and checks every wave against them.
 
 use std::collections::BTreeSet;
 

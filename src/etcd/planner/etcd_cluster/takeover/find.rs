@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use formats::endpoint::has_scheme;
+use formats::endpoint::{Endpoint, has_scheme};
 use model::Problem;
 
 use crate::{
@@ -161,7 +161,7 @@ fn not_found(url: &str, processes: &[Process]) -> Problem {
             Err(why) => unreadable = Some((process, why)),
         }
     }
-    let plain_url = url.replace("https:", "http:");
+    let plain_url = format!("http://{}", Endpoint::split(url).map_or("", |url| url.authority));
     if others.contains(&plain_url) || (others == [DEFAULT_PEER_URL] && unreadable.is_none()) {
         let why =
             "the member uses peer connections without TLS, which this provider does not support";

@@ -37,11 +37,11 @@ use planner::{
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Next, Retry, Work},
-    mutex::held,
 };
 use semver::Version;
 use tokio::{sync::OnceCell, time::Instant};
 
+use formats::mutex::held;
 pub(super) use rollout::{converge_once, run};
 use step_log::StepLog;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use formats::mutex::held;
 use futures::future::{join_all, try_join_all};
 use planner::etcd_cluster::{
     ClusterState, Convergence, Failure, Halt, Observed, Rollout, Run, Task, has_lost_quorum,
@@ -10,7 +11,6 @@ use planner::etcd_cluster::{
 use runtime::{
     diagnostics::{HostError, chain},
     executor::{self, Limits},
-    mutex::held,
 };
 use semver::Version;
 use tf_plugin::provider::Progress;

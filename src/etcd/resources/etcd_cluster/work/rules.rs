@@ -37,12 +37,10 @@ impl ClusterWork<'_> {
         let found =
             responses.iter().flat_map(|read| &read.rules).filter_map(|text| Rules::parse(text));
         let is_announced = are_lost_rules_announced(self.hosts.context(), &self.desired.name);
-        let saved = match (&backup.saved.rules, &backup.saved.error) {
-            _ if is_resumed || !self.desired.keeps_rules() => Ok(None),
-            (None, Some(why)) if !is_announced => Err(why.as_str()),
-            (rules, _) => Ok(rules.clone().map(|(rules, _)| rules)),
-        };
-        let rules = restored_rules(found, saved)?.map(|rules| rules.to_json());
+        let saved = backup.saved.rules.as_ref().map(|(rules, _)| rules);
+        let fault = backup.saved.error.as_deref().filter(|_| !is_announced);
+        let rules = restored_rules(self.desired, is_resumed, found, saved, fault)?
+            .map(|rules| rules.to_json());
         try_join_all(
             nodes
                 .iter()

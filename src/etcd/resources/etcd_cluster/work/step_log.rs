@@ -2,8 +2,9 @@
 
 use std::sync::Mutex;
 
+use formats::mutex::held;
 use planner::etcd_cluster::Step;
-use runtime::{diagnostics::sentence, mutex::held};
+use runtime::diagnostics::sentence;
 use tf_plugin::provider::Progress;
 
 #[derive(Default)]

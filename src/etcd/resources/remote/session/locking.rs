@@ -18,9 +18,10 @@
 //! A broken connection releases a lock unnoticed. So a run renews its locks before each wave, and
 //! relies only on an observation that it made while it held them.
 //!
-//! Three cases need fewer hosts. An unreachable host does not count if its member was removed, or
+//! Some changes need fewer hosts. An unreachable host does not count if its member was removed, or
 //! if a forced new cluster declares it lost. A CA needs only its active node, so that it can fail
-//! over. A destroy locks whichever hosts it reaches.
+//! over. A destroy locks whichever hosts it reaches. An update of only the timers' helper disrupts
+//! nothing, and takes no such lock.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

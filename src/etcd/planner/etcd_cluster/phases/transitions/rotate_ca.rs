@@ -15,8 +15,8 @@
 //! restart and its certificates. For example, an apply is killed in stage 1 after the restart of
 //! node 1. The next one restarts the nodes 2 and 3, and only then issues a certificate.
 //!
-//! No member can join before the end, because the others would reject it. So the rotation must make
-//! do with the members that it has:
+//! A dead host cannot be replaced first, because its successor could get no certificate before
+//! stage 2. So the rotation proceeds with the members that it has:
 //!
 //! - An unreachable host is skipped, and the first apply after its return repairs it. If the others
 //!   report that its member still serves, the apply is refused instead.
@@ -25,7 +25,8 @@
 //!   together. The plan announces either outage.
 //!
 //! From stage 2, clients that trust only `main` reject the members. With `trusted_roots`, the user
-//! runs each stage as an apply of its own, and migrates the clients in between.
+//! runs each stage as an apply of its own, and migrates the clients in between. Those are ordinary
+//! rolling changes, which a bare quorum blocks.
 
 mod progress;
 

@@ -123,7 +123,7 @@ fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     let mut problems = Problems::default();
     admit(&ClusterState::new(&desired(3), &observed), None, &mut problems);
     let detail = &problems.0.first().expect("an error").detail();
-    let hint = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
+    let hint = "`tofu import etcd_cluster.old one@10.0.1.12`, and destroy it";
     assert!(detail.contains(hint), "{detail}");
 }
 
