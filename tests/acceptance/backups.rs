@@ -28,6 +28,7 @@ use lab::{
     peers::program::Program,
 };
 use planner::backup::BackupName;
+use property::assert_error;
 use tests::{
     Outcome, Site, Workdir,
     cluster::{Member, until, while_writing},
@@ -220,7 +221,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     ] {
         fs::write(&backup, sealed)?;
         fs::write(&manifest, logged)?;
-        assert!(hosts[0].root_text(&rehearse).is_err());
+        assert_error(hosts[0].root_text(&rehearse), "control process exited");
         let plan = site.plan()?;
         plan.expect_output("the newest backup cannot be restored: ");
         plan.expect_output(why);

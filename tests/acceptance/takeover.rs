@@ -8,6 +8,7 @@ use std::{
 };
 
 use lab::{Home, Host, HostSpec, Release, peers::program::Program};
+use property::assert_error;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -410,7 +411,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     site.write("main.tf", &text.replace(line, ""))?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    assert!(older.ask(&["get", "key"]).is_err(), "no certificate of the old CA is accepted");
+    assert_error(older.ask(&["get", "key"]), "unknown authority");
     // The CA that discovery wrote has the name of the cluster.
     let ca = "--cacert=/etc/etcd/ssl/demo-root_ca.crt";
     for number in 1..=3 {

@@ -16,6 +16,15 @@ pub use generator::Generator;
 
 const DEFAULT_SEED: u64 = 1;
 
+/// Asserts that a result is an error whose `Debug` text contains `part`, so that a test cannot pass
+/// on an unrelated failure. `|` separates parts of which any is right.
+#[track_caller]
+pub fn assert_error<T>(result: Result<T, impl Debug>, part: &str) {
+    let Err(error) = result else { panic!("expected an error with {part:?}, but it succeeded") };
+    let text = format!("{error:?}");
+    assert!(part.split('|').any(|part| text.contains(part)), "expected {part:?} in {text}");
+}
+
 /// Calls `property`, which fails by panicking, with `cases` generated inputs.
 pub fn check<T: Clone + Debug>(
     cases: usize,

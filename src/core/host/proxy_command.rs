@@ -153,6 +153,8 @@ pub fn expand_tokens(
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     #[test]
@@ -161,8 +163,9 @@ mod tests {
         let expanded = line("tunnel %r@%h:%p 100%%", "fd00::1");
         assert_eq!(expanded.as_deref(), Ok("tunnel ops@fd00::1:22 100%"));
         for host in ["a b", "a;b", "$(a)", "-a", ""] {
-            assert!(line("tunnel %h", host).is_err(), "{host}");
+            assert_error(line("tunnel %h", host), "cannot be passed to a shell");
         }
-        assert!(line("tunnel %x", "a").is_err() && line("tunnel %", "a").is_err());
+        assert_error(line("tunnel %x", "a"), "unsupported token %x");
+        assert_error(line("tunnel %", "a"), "a lone %");
     }
 }

@@ -129,6 +129,8 @@ fn shown(bytes: u64) -> String {
 mod tests {
     use std::{path::PathBuf, process::Command};
 
+    use property::assert_error;
+
     use super::*;
 
     fn outcome(result: io::Result<Vec<u8>>) -> String {
@@ -152,7 +154,8 @@ mod tests {
             outcome(read(file.path(), 2)),
             "its size of 3 bytes exceeds the limit of 2 bytes"
         );
-        assert!(open(file.path(), 3).is_ok() && open(file.path(), 2).is_err());
+        assert!(open(file.path(), 3).is_ok());
+        assert_error(open(file.path(), 2), "FileTooLarge");
         assert_eq!(outcome(read_stream(&b"abc"[..], 3)), "3 bytes");
         assert_eq!(outcome(read_stream(&b"abc"[..], 2)), "its size exceeds the limit of 2 bytes");
     }
@@ -164,7 +167,7 @@ mod tests {
             outcome(read("/dev/zero", SMALL_FILE_BYTES)),
             "its size exceeds the limit of 1 MiB"
         );
-        assert!(open(Path::new("/dev/zero"), u64::MAX).is_err());
+        assert_error(open(Path::new("/dev/zero"), u64::MAX), "not a regular file");
     }
 
     #[test]

@@ -143,6 +143,8 @@ pub fn to_json(value: &Value) -> Json {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     #[test]
@@ -196,6 +198,6 @@ mod tests {
         let json = serde_json::json!({ "nodes": [{ "port": true }], "gone": 1 });
         assert_eq!(from_json(&json, &ty), Err("nodes[0].port is not a number".to_owned()));
         assert_eq!(from_slice(b"[]", &Type::Bool), Err("the value is not a bool".to_owned()));
-        assert!(from_slice(b"{\"a\":", &Type::Dynamic).is_err());
+        assert_error(from_slice(b"{\"a\":", &Type::Dynamic), "EOF");
     }
 }

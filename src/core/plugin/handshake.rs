@@ -106,6 +106,8 @@ impl std::fmt::Display for Address {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn environment<'a>(pairs: &'a [(&'a str, &'a str)]) -> impl Fn(&str) -> Option<String> + 'a {
@@ -125,6 +127,6 @@ mod tests {
             assert!(Handshake::read(environment(&pairs)).is_ok(), "{versions}");
         }
         let pairs = [COOKIE, ("PLUGIN_PROTOCOL_VERSIONS", "6")];
-        assert!(Handshake::read(environment(&pairs)).is_err());
+        assert_error(Handshake::read(environment(&pairs)), "NoCommonVersion");
     }
 }

@@ -64,6 +64,8 @@ pub(crate) fn open(text: &str, password: &[u8]) -> Result<Zeroizing<Vec<u8>>, &'
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     /// Encrypted with the step CLI's algorithms and few rounds. The example in RFC 7517, appendix
@@ -74,9 +76,9 @@ mod tests {
     fn decrypts_only_with_the_right_password() {
         let opened = open(SAMPLE, b"s3cret").expect("a key");
         assert_eq!(opened.as_slice(), br#"{"kty":"EC"}"#);
-        assert!(open(SAMPLE, b"other").is_err());
+        assert_error(open(SAMPLE, b"other"), "does not decrypt");
         let other = SAMPLE.replacen('.', ".A", 1);
-        assert!(open(&other, b"s3cret").is_err());
-        assert!(open("a.b", b"s3cret").is_err());
+        assert_error(open(&other, b"s3cret"), "does not decrypt");
+        assert_error(open("a.b", b"s3cret"), "malformed");
     }
 }

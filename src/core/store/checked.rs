@@ -104,6 +104,7 @@ impl<R: Read> Read for WithChecksum<R> {
 #[cfg(test)]
 mod tests {
     use aws_lc_rs::digest::digest;
+    use property::assert_error;
 
     use super::*;
 
@@ -126,10 +127,10 @@ mod tests {
         for size in [1, 7, 31, 32, 33, 200, 288] {
             assert_eq!(check(&stream.chunks(size).collect::<Vec<_>>()), Ok(256), "{size}");
         }
-        assert!(check(&[&stream[..287]]).is_err(), "cut");
-        assert!(check(&[&content]).is_err(), "without a checksum");
-        assert!(check(&[]).is_err());
+        assert_error(check(&[&stream[..287]]), "checksum does not match");
+        assert_error(check(&[&content]), "checksum does not match");
+        assert_error(check(&[]), "checksum does not match");
         stream[3] ^= 1;
-        assert!(check(&[&stream]).is_err(), "one flipped bit");
+        assert_error(check(&[&stream]), "checksum does not match");
     }
 }

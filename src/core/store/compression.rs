@@ -79,6 +79,8 @@ pub(crate) fn decompressed(
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn compress(compression: Compression, content: &[u8]) -> (Vec<u8>, Option<u64>) {
@@ -109,6 +111,6 @@ mod tests {
     fn rejects_a_truncated_frame() {
         let (mut frame, _) = compress(Compression::Zstd, &vec![7; 300_000]);
         frame.pop();
-        assert!(read(frame).is_err());
+        assert_error(read(frame), "UnexpectedEof");
     }
 }

@@ -55,6 +55,8 @@ fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     #[tokio::test]
@@ -72,8 +74,8 @@ mod tests {
         let file = [nonce.to_vec(), sealed].concat();
         assert_eq!(open(&key, file.clone()).as_deref(), Ok(&b"a snapshot"[..]));
         assert!(open(&[4; 32], file.clone()).is_err(), "another key");
-        assert!(open(&key, file[..file.len() - 1].to_vec()).is_err(), "cut");
-        assert!(open(&key, vec![1, 2]).is_err());
+        assert_error(open(&key, file[..file.len() - 1].to_vec()), "corrupt");
+        assert_error(open(&key, vec![1, 2]), "truncated");
 
         // The whole file, with its data key as KMS encrypted it.
         let cloud = cloud::Cloud::start();
@@ -88,7 +90,7 @@ mod tests {
         let head = [&length[..], &guarded].concat();
         assert_eq!(check_envelope(&head, &kms).await, Ok(()));
         let truncated = &head[..head.len() - 1];
-        assert!(check_envelope(truncated, &kms).await.is_err());
+        assert_error(check_envelope(truncated, &kms).await, "does not start with a data key");
         let opened = open_envelope([&length[..], &guarded, &file].concat(), &kms).await;
         assert_eq!(opened.as_deref(), Ok(&b"a snapshot"[..]));
     }

@@ -296,6 +296,8 @@ pub fn check_identity(text: &str, recipients: &[String]) -> Result<(), InvalidId
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     /// The parts of `content`, encrypted to `recipients`.
@@ -331,9 +333,9 @@ mod tests {
         assert!(wrong.contains("not encrypted to this identity"), "{wrong}");
         let mut flipped = sealed.clone();
         flipped[50][500] ^= 1;
-        assert!(open(flipped, &identity).is_err());
+        assert_error(open(flipped, &identity), "decryption error");
         let cut = sealed[..sealed.len() - 1].to_vec();
-        assert!(open(cut, &identity).is_err());
+        assert_error(open(cut, &identity), "decryption error");
     }
 
     #[test]
@@ -343,6 +345,6 @@ mod tests {
         let refused =
             check_recipients(std::slice::from_ref(&identity)).expect_err("a secret").to_string();
         assert!(refused.contains("secret") && !refused.contains(&identity), "{refused}");
-        assert!(check_recipients(&["ops@example.com".to_owned()]).is_err());
+        assert_error(check_recipients(&["ops@example.com".to_owned()]), "not an age recipient");
     }
 }

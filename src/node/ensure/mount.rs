@@ -60,6 +60,8 @@ fn mount_points(table: &str) -> impl Iterator<Item = &Path> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
     use crate::test_host::TestHost;
 
@@ -67,7 +69,7 @@ mod tests {
     fn rejects_a_directory_under_an_unmounted_disk() {
         let host = TestHost::new();
         host.write("/etc/fstab", "/dev/a / ext4\n#/dev/b /srv ext4\n/dev/c /srv/etcd/ xfs\n");
-        assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
+        assert_error(check_mounted(host.root(), "/srv/etcd/etcd-a-1"), "is not mounted");
         assert!(check_mounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
         host.write("/proc/self/mounts", "/dev/c /srv/etcd xfs rw 0 0\n");
         assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_ok());
@@ -80,7 +82,9 @@ mod tests {
         host.write("/var/mnt/backups/file", "");
         std::os::unix::fs::symlink("var/mnt", host.root().at("/mnt")).expect("a symlink");
         let paths = ["/mnt/backups/etcd", "/var/mnt/backups/etcd"];
-        assert!(paths.iter().all(|path| check_mounted(host.root(), path).is_err()));
+        for path in paths {
+            assert_error(check_mounted(host.root(), path), "is not mounted");
+        }
         host.write("/proc/self/mounts", "nas:/a /var/mnt/backups nfs rw 0 0\n");
         assert!(paths.iter().all(|path| check_mounted(host.root(), path).is_ok()));
     }
@@ -90,6 +94,6 @@ mod tests {
         let host = TestHost::new();
         let table = b"# M\xfcller\n/dev/c /srv/etcd xfs\n";
         std::fs::write(host.root().at("/etc/fstab"), table).expect("a file");
-        assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
+        assert_error(check_mounted(host.root(), "/srv/etcd/etcd-a-1"), "is not mounted");
     }
 }

@@ -160,6 +160,8 @@ fn protect(file: &File, ids: Ids, mode: u32) -> io::Result<()> {
 mod tests {
     use std::os::unix::fs::MetadataExt;
 
+    use property::assert_error;
+
     use super::*;
 
     fn own() -> Ids {
@@ -182,7 +184,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("taken");
         fs::create_dir(&path).expect("a directory in the way");
-        assert!(write(&path, b"x", own(), 0o600).is_err());
+        assert_error(write(&path, b"x", own(), 0o600), "Is a directory");
         assert!(path.is_dir());
         assert_eq!(fs::read_dir(directory.path()).expect("a directory").count(), 1);
     }
@@ -207,7 +209,7 @@ mod tests {
         let (target, name) = (directory.path().join("target"), directory.path().join("data"));
         fs::create_dir(&target).expect("a directory");
         symlink(&target, &name).expect("a link");
-        assert!(protect_directory(&name, own(), 0o700).is_err());
+        assert_error(protect_directory(&name, own(), 0o700), "Not a directory");
         assert_ne!(fs::metadata(&target).expect("untouched").mode() & 0o7777, 0o700);
     }
 }

@@ -65,6 +65,8 @@ pub(crate) fn parents(path: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     #[test]
@@ -75,7 +77,7 @@ mod tests {
             Path::new("/tmp/x/etc/etcd/a")
         );
         for path in ["", "/", "etc", "/etc/../root", "/etc//a", "/etc/a/", "/etc/./a", "/a\0b"] {
-            assert!(root.checked_path(path).is_err(), "{path:?}");
+            assert_error(root.checked_path(path), "not a normalized absolute path");
         }
     }
 

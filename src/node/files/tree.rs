@@ -455,6 +455,8 @@ fn link_error(path: &Path, target: &Path) -> Failed {
 mod tests {
     use std::{fs, os::unix::fs::symlink};
 
+    use property::assert_error;
+
     use super::*;
 
     fn sample_tree() -> (tempfile::TempDir, PathBuf) {
@@ -563,7 +565,7 @@ mod tests {
         assert_eq!(tree.names().expect("read"), Vec::<OsString>::new());
         assert!(theirs.join("wal/0.wal").exists());
         symlink(&theirs, data.join("deleted")).expect("a link");
-        assert!(tree.private("deleted").is_err());
+        assert_error(tree.private("deleted"), "Not a directory");
         let refused = Tree::open(&data.join("deleted")).err();
         let hint = refused.map(|failed| failed.0.hint).unwrap_or_default();
         assert!(hint.starts_with("Run `rm "), "{hint}");

@@ -122,6 +122,8 @@ fn check_layout(root: &Root, name: &str, path: &str) -> Result<Layout, Failed> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
     use crate::{proto::OciLayout, test_host::TestHost};
 
@@ -150,11 +152,11 @@ mod tests {
         assert_eq!(spec.expect("a good one").layouts[0].name, "base");
         for image in ["", "--privileged", "a b", "a;b"] {
             let spec = changed(&|request| request.image = image.to_owned());
-            assert!(spec.is_err(), "{image:?}");
+            assert_error(spec, "not a valid image reference");
         }
         for output in ["", ".hidden", "../x", "a/b"] {
             let spec = changed(&|request| request.output = output.to_owned());
-            assert!(spec.is_err(), "{output:?}");
+            assert_error(spec, "not a valid output file name");
         }
         for (name, path, kind) in [
             ("", "/srv/layout", Kind::InvalidRequest),
@@ -170,7 +172,7 @@ mod tests {
         }
         let twice = layout("base", "/srv/layout");
         let spec = changed(&|request| request.layouts = vec![twice.clone(), twice.clone()]);
-        assert!(spec.is_err());
-        assert!(changed(&|request| request.arguments = vec!["a\0b".to_owned()]).is_err());
+        assert_error(spec, "two layouts");
+        assert_error(changed(&|request| request.arguments = vec!["a\0b".to_owned()]), "NUL");
     }
 }

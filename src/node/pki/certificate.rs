@@ -193,6 +193,7 @@ pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String
 mod tests {
     use std::{fs, os::unix::fs::PermissionsExt};
 
+    use property::assert_error;
     use rcgen::{BasicConstraints, Certificate, IsCa, Issuer};
 
     use super::*;
@@ -272,7 +273,7 @@ mod tests {
         assert_eq!(failed.0.kind(), crate::proto::failure::Kind::Unmanaged);
         assert_eq!(host.read(KEY), "not ours");
         let other = CreateCertificateRequestRequest { id: "2".to_owned(), ..key_request(&host) };
-        assert!(request(host.root(), &other, "test").is_err());
+        assert_error(request(host.root(), &other, "test"), "Unmanaged");
     }
 
     #[test]
@@ -295,7 +296,10 @@ mod tests {
             format!("{leaf}{}", other.certificate.pem()),
             other.certificate.pem(),
         ] {
-            assert!(install(host.root(), &chain_request(&host, bad), "test").is_err());
+            assert_error(
+                install(host.root(), &chain_request(&host, bad), "test"),
+                "not signed|does not match|is empty",
+            );
         }
         assert_eq!(host.read(CERTIFICATE), chain);
     }
@@ -307,7 +311,7 @@ mod tests {
             ip_addresses: vec!["10.0.1".to_owned()],
             ..key_request(&host)
         };
-        assert!(request(host.root(), &desired, "test").is_err());
+        assert_error(request(host.root(), &desired, "test"), "not an IP address");
         assert!(!host.root().at(KEY).exists());
     }
 

@@ -96,6 +96,7 @@ async fn serve_connection(
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
     use tokio::io::{AsyncBufReadExt, BufReader};
 
     use super::*;
@@ -144,7 +145,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         let next = lock::Held::default();
-        assert!(take(&next).is_err(), "a step still runs");
+        assert_error(take(&next), "Locked");
         drop(running);
         server.await.expect("no panic").expect("a good end");
         take(&next).expect("nothing runs any more");

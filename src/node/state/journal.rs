@@ -115,6 +115,8 @@ pub(crate) fn all(root: &Root) -> Result<Vec<JournalEntry>, Failed> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn entry(owner: &str, id: &str) -> JournalEntry {
@@ -163,7 +165,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         for owner in ["../x", "k8s", "a/b/c", "/etc", "a/..", ""] {
-            assert!(write(&root, entry(owner, "1")).is_err(), "{owner:?}");
+            assert_error(write(&root, entry(owner, "1")), "not a valid owner name");
         }
     }
 }

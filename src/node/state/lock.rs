@@ -212,6 +212,8 @@ pub(crate) fn remove_files(root: &Root) {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     #[test]
@@ -221,7 +223,7 @@ mod tests {
         let lock = take(&root, "etcd_cluster/k8s", "ops", Duration::ZERO).expect("free");
         // Like the copy that a child has between fork and exec.
         let copy = lock.0.try_clone().expect("a copy");
-        take(&root, "etcd_cluster/k8s", "others", Duration::ZERO).expect_err("taken");
+        assert_error(take(&root, "etcd_cluster/k8s", "others", Duration::ZERO), "locked by ops");
         drop(lock);
         take(&root, "etcd_cluster/k8s", "others", Duration::ZERO).expect("free again");
         drop(copy);
@@ -238,8 +240,8 @@ mod tests {
         };
         assert!(!lock("apply by ops", "1").expect("free"));
         assert!(lock("apply by ops", "1").expect("ours already"));
-        lock("another apply", "2").expect_err("taken");
-        lock("apply by ops", "").expect_err("an empty token");
+        assert_error(lock("another apply", "2"), "locked by apply by ops");
+        assert_error(lock("apply by ops", ""), "locked by apply by ops");
         // Two resources in one process have the same holder name, but still exclude each other.
         let failed = lock("apply by ops", "2").expect_err("taken by another change");
         assert_eq!(failed.0.kind(), Kind::Locked);
@@ -279,7 +281,7 @@ mod tests {
         let _first = take(&root, "a/b", "one", Duration::ZERO).expect("free");
         let _second = take(&root, "a--b", "two", Duration::ZERO).expect("another lock");
         assert!(take(&root, "../b", "three", Duration::ZERO).is_ok(), "dots stay inside a name");
-        assert!(take(&root, "a b", "four", Duration::ZERO).is_err());
+        assert_error(take(&root, "a b", "four", Duration::ZERO), "not a valid lock name");
     }
 
     #[test]
@@ -298,7 +300,7 @@ mod tests {
         assert_eq!(removed.metadata().expect("its metadata").nlink(), 0);
         drop(first);
         let second = waiting.join().expect("no panic").expect("the lock that others see");
-        assert!(take(&root, HOST, "third", Duration::ZERO).is_err());
+        assert_error(take(&root, HOST, "third", Duration::ZERO), "locked by second");
         drop(second);
     }
 

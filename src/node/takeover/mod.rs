@@ -298,6 +298,8 @@ fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(
 mod tests {
     use std::os::unix::fs::symlink;
 
+    use property::assert_error;
+
     use super::*;
     use crate::test_host::TestHost;
 
@@ -338,7 +340,7 @@ mod tests {
     fn copying_needs_no_data_unless_a_directory_is_named() {
         let host = TestHost::new();
         take_over(host.root(), &request(""), "a test").expect("no data is needed");
-        take_over(host.root(), &request("/srv/etcd"), "a test").expect_err("there is no data");
+        assert_error(take_over(host.root(), &request("/srv/etcd"), "a test"), "NotFound");
     }
 
     #[test]
@@ -395,7 +397,7 @@ mod tests {
             certificates("a", format!("key{block}key{block}key").as_bytes()).ok(),
             Some(block.repeat(2))
         );
-        assert!(certificates("/etc/shadow", b"root:hash").is_err());
+        assert_error(certificates("/etc/shadow", b"root:hash"), "contains no certificate");
     }
 
     #[test]
@@ -408,6 +410,6 @@ mod tests {
             to: format!("{HOME}/etcd-thief-1"),
             ..request(DATA)
         };
-        assert!(check_data(host.root(), &thief).is_err());
+        assert_error(check_data(host.root(), &thief), "belongs to etcd_cluster/k8s");
     }
 }

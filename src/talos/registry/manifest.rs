@@ -230,6 +230,8 @@ pub(crate) fn is_same_image(one: &ImageManifest, other: &ImageManifest) -> bool 
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn image(layer: &[u8]) -> ImageManifest {
@@ -275,7 +277,7 @@ mod tests {
         let schema1 = br#"{"schemaVersion":1,
             "mediaType":"application/vnd.docker.distribution.manifest.v1+json"}"#;
         assert!(matches!(Manifest::parse(schema1.to_vec(), None), Err(ManifestError::Type { .. })));
-        assert!(Manifest::parse(b"<html>".to_vec(), None).is_err());
+        assert_error(Manifest::parse(b"<html>".to_vec(), None), "Parse");
     }
 
     #[test]

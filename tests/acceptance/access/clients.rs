@@ -6,6 +6,7 @@ pub(crate) mod gateway;
 pub(crate) mod password_only;
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site, cluster::until, frozen};
 
 use crate::backups::Age;
@@ -159,7 +160,7 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     assert_eq!(client.root_text(&["find", "/etc/systemd", "-name", "*-metrics-reload.*"])?, "");
 
     let ticks = ["systemctl", "is-active", "etcd-client-metrics-renew.timer"];
-    assert!(client.root_text(&ticks).is_err());
+    assert_error(client.root_text(&ticks), "inactive");
     let certificate = || client.root_text(&["cat", "/etc/metrics/client.crt"]);
     let before = certificate()?;
     site.write(

@@ -1,6 +1,7 @@
 //! The attacker runs, or once ran, another cluster on the same hosts and under the same CA.
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site};
 
 /// What the user of another cluster tries on the first member, whose process is `$pid`.
@@ -90,7 +91,7 @@ resource "etcd_cluster" "neighbour" {
         site.run(&recreated)?.expect_ok();
         member.etcdctl(&["put", "key", "newer"])?;
         let got = member.etcdctl_as("former", &["get", "key"]);
-        assert!(got.is_err(), "{got:?}");
+        assert_error(got, "deadline exceeded");
         assert_eq!(reached(host, "etcd"), [""; 0]);
         site.expect_no_change()?;
 

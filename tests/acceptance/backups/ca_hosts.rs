@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use property::assert_error;
 use tests::{Outcome, page::code};
 
 use super::{filled, found, point_in_time::Scene};
@@ -35,7 +36,7 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
 
     let before = backups();
     hosts[1].boot()?;
-    assert!(elapse(1).is_err());
+    assert_error(elapse(1), "control process exited");
     let refusal = force(1).expect_err("a replaced host").to_string();
     assert!(refusal.contains("ca-main/incarnations/"), "{refusal}");
     assert_eq!(backups(), before);
@@ -48,7 +49,7 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
 
     fs::remove_dir_all(&folder)?;
     elapse(2)?;
-    assert!(force(1).is_err());
+    assert_error(force(1), "it is superseded");
     assert_eq!(backups().len(), 1);
     site.expect_no_change()?;
     scene.site.down()

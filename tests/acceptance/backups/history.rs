@@ -3,6 +3,7 @@
 use std::{error::Error, fs, path::PathBuf};
 
 use lab::Host;
+use property::assert_error;
 use serde_json::json;
 use tests::{
     Outcome,
@@ -140,7 +141,7 @@ fn drill(scene: &Scene) -> Outcome {
         )
     };
     assert_eq!(get("127.0.0.1")?, "green");
-    assert!(get(&site.hosts()[1].address().to_string()).is_err(), "production accepts the copy");
+    assert_error(get(&site.hosts()[1].address().to_string()), "deadline exceeded");
     site.write("drill.tf", "")?;
     site.apply()?.expect_ok();
     assert_eq!(snapshots(scene), before);

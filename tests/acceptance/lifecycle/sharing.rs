@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use serde_json::json;
 use tests::{
     Outcome, Site,
@@ -113,7 +114,7 @@ resource "etcd_cluster" "{name}" {{
             "-c",
             "ls -d /etc/step-ca-own /etc/systemd/system/step-ca-own*",
         ]);
-        assert!(left.is_err(), "{left:?}");
+        assert_error(left, "No such file");
         assert_eq!(host.root_text(&["systemctl", "is-active", "step-ca"])?, "active");
         let url = format!("https://{address}:2379/health");
         assert!(answers(host, &url, "main", "client", Some("main")));

@@ -6,6 +6,7 @@ mod soak;
 use lab::{HostSpec, Release};
 use tests::Outcome;
 
+use property::assert_error;
 use scene::{MOVED, NEW_PORT, Scene};
 
 #[test]
@@ -34,6 +35,6 @@ fn a_tls_cluster_is_joined_rolled_back_and_migrated() -> Outcome {
     })?;
     scene.reach(Some(""), None)?;
     let health = format!("{}/health", scene.urls(scene.hosts(), NEW_PORT)[0]);
-    assert!(scene.get(&health, "").is_err(), "an old certificate is accepted");
+    assert_error(scene.get(&health, ""), "curl: (");
     scene.site.down()
 }

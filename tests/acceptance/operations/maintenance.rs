@@ -1,6 +1,7 @@
 //! Hosts that are drained for maintenance, and hosts that break before they leave.
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use serde_json::Value as Json;
 use tests::{Outcome, Site};
 
@@ -50,7 +51,7 @@ fn a_drain_excludes_other_drains_and_applies_and_writes_no_key() -> Outcome {
     super::nodes::on(&site, &[1, 2])?;
     site.apply()?.expect_output(&format!("Error: Cluster demo: {} is drained", hosts[2].address()));
     assert_eq!(site.member(1).etcdctl(&["member", "list"])?.lines().count(), 3);
-    assert!(hosts[2].root_text(&["systemctl", "is-active", "etcd-demo-3"]).is_err());
+    assert_error(hosts[2].root_text(&["systemctl", "is-active", "etcd-demo-3"]), "inactive|failed");
     super::nodes::on(&site, &[1, 2, 3])?;
     hosts[2].root_text(&[HELPER, "resume"])?;
 

@@ -1,6 +1,7 @@
 //! CA failures: a lost host, a closed port, and a failed cluster creation.
 
 use lab::{HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site, cluster::until};
 
 const CA: &str = "etcd_step_ca.main";
@@ -163,7 +164,7 @@ resource "etcd_cluster" "demo" {{
         // The timer checks daily that it can reach the CA. A failure is not reported after only an
         // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
-        assert!(timer.is_err(), "its dry run fails");
+        assert_error(timer, "control process exited");
         third.root_text(&[
             "sh",
             "-ec",
@@ -183,7 +184,7 @@ resource "etcd_cluster" "demo" {{
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
         apply.expect_output(&format!("Node {cause}"));
-        assert!(site.state(CLUSTER).is_err(), "it is not in the state");
+        assert!(site.state(CLUSTER).is_err());
         let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
         site.hosts()[0].root_text(&register)?;
         let destroy = site.destroy()?;

@@ -6,6 +6,7 @@ use std::{
 };
 
 use lab::Host;
+use property::assert_error;
 use tests::{
     Outcome, Site,
     cluster::{Member, until},
@@ -253,7 +254,7 @@ mod soak {
         assert!(pairs.all(|(now, before)| now != before), "{now:?}");
         assert_eq!(processes()?, started, "no member was restarted");
         let timer = "step-renew-demo-peer.timer";
-        assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
+        assert_error(third.root_text(&["systemctl", "is-active", timer]), "inactive");
         site.expect_no_change()?;
         site.down()
     }

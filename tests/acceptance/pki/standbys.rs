@@ -7,6 +7,7 @@ use std::{
 };
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site, cluster::until};
 
 const CA: &str = "etcd_step_ca.main";
@@ -84,14 +85,14 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     for place in [log, site.directory().join("terraform.tfstate")] {
         assert!(!fs::read_to_string(&place)?.contains(substance), "{}", place.display());
     }
-    assert!(second.root_text(&["systemctl", "is-active", "step-ca"]).is_err());
+    assert_error(second.root_text(&["systemctl", "is-active", "step-ca"]), "inactive");
     site.expect_no_change()?;
 
     // The host with the CA is lost.
     let started = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
     let cluster = site.state("etcd_cluster.demo")?;
     first.kill()?;
-    assert!(renew(third).is_err(), "no CA signs");
+    assert_error(renew(third), "Connection refused");
     site.write("main.tf", &configuration(&site, &[1, 2], 2))?;
     let start_time = Instant::now();
     site.apply()?.expect_ok();
@@ -111,7 +112,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("the node still signs, but node 2");
     site.apply()?.expect_ok();
-    assert!(first.root_text(&["systemctl", "is-active", "step-ca"]).is_err());
+    assert_error(first.root_text(&["systemctl", "is-active", "step-ca"]), "inactive");
     site.expect_no_change()?;
 
     // Without its host, the CA continues on the node that has its keys.

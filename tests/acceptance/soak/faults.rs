@@ -7,6 +7,7 @@ use std::{
 };
 
 use lab::{Access, Host, HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Run, Site};
 
 fn three() -> Vec<HostSpec> {
@@ -51,7 +52,7 @@ fn an_archive_with_another_checksum_is_not_installed() -> Outcome {
     site.set(&variables)?;
     let failed = site.apply()?;
     fails_then_completes(&site, &failed, &["SHA-256 of", "download.sha256sums"], || {
-        assert!(site.hosts()[0].root_text(&["ls", "/opt/etcd"]).is_err(), "nothing was installed");
+        assert_error(site.hosts()[0].root_text(&["ls", "/opt/etcd"]), "No such file");
         Ok(fs::write(&archive, right)?)
     })?;
     site.down()

@@ -8,6 +8,7 @@ use std::{
     thread,
 };
 
+use property::assert_error;
 use tests::{Outcome, Site, page::code};
 
 use crate::{
@@ -131,10 +132,7 @@ fn three_applies_refuse_no_client() -> Outcome {
     site.write("main.tf", &steps[2])?;
     client.work_through_kills()?;
     assert_eq!(roots()?, "1");
-    assert!(
-        old.ask("get w/0 --command-timeout 2s").is_err(),
-        "no client of the old CA is accepted"
-    );
+    assert_error(old.ask("get w/0 --command-timeout 2s"), "deadline exceeded");
     // Only the previous bundle stays, for clients that still name it.
     let leftovers = "find /etc/etcd -name '*-roots.crt' -o -xtype l";
     assert_eq!(third.root_text(&["sh", "-ec", leftovers])?, bundle);

@@ -2,6 +2,7 @@
 
 use std::{fs, process::Stdio};
 
+use property::assert_error;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::{
@@ -76,7 +77,7 @@ async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
         let target = target_with(&sshd, |profile| {
             profile.identities = vec![file(path.clone())];
         });
-        pool(&sshd).node(&target).await.expect_err("the bare key is not enough");
+        assert_error(pool(&sshd).node(&target).await, "Login");
         let public = path.with_extension("pub");
         let (authority, public) =
             (authority.to_str().expect("UTF-8"), public.to_str().expect("UTF-8"));

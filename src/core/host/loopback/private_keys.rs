@@ -3,6 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Stdio};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use property::assert_error;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::{
@@ -158,7 +159,7 @@ async fn a_key_file_selects_one_of_many_agent_keys() {
     assert!(error.to_string().contains("does not hold this key"), "{error}");
 
     add(&private);
-    log_in(None, all()).await.expect_err("MaxAuthTries ends the connection first");
+    assert_error(log_in(None, all()).await, "Login");
     log_in(Some(&public), selection()).await.expect("the public key selects it");
     log_in(Some(&public), all()).await.expect("the selected key goes first");
     run("ssh-keygen", &["-q", "-p", "-N", "invented", "-f", &private.display().to_string()]);

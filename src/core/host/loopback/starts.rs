@@ -4,6 +4,7 @@
 use std::{fs, os::unix::fs::symlink, path::Path, time::Duration};
 
 use futures::future::join_all;
+use property::assert_error;
 
 use crate::{
     Architecture, Error, Helper, HelperSource, Pool, Refusal, Secret, SshTarget,
@@ -140,7 +141,7 @@ async fn never_sends_the_sudo_password_as_root() {
         profile.sudo_password = Some(Secret::new("of other hosts".to_owned()));
         profile.timing.start = Duration::from_secs(1);
     });
-    pool(&sshd).node(&target).await.expect_err("nothing starts");
+    assert_error(pool(&sshd).node(&target).await, "Start");
     let answered = sshd.path().join("answered");
     wait_until("the connection ends", async || answered.exists()).await;
     let answer = fs::read_to_string(answered).expect("a file");

@@ -1,6 +1,7 @@
 //! Tests against go-cty's output.
 
 use model::{Number, Refinement, json};
+use property::assert_error;
 
 use super::*;
 
@@ -108,7 +109,7 @@ fn rejects_values_of_the_wrong_type() {
         (&[0xdb, 0xff, 0xff, 0xff, 0xff], &Type::String),
         (&[0x93, 0xc0, 0xc0, 0xc0], &Type::Dynamic),
     ] {
-        assert!(decode(bytes, ty).is_err(), "{bytes:x?} as {ty}");
+        assert_error(decode(bytes, ty), "Malformed|Member|Mismatch");
     }
 }
 

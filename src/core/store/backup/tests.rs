@@ -2,6 +2,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use cloud::{Cloud, Fault};
 use formats::backup::complete;
 use futures::future::join_all;
+use property::assert_error;
 
 use super::*;
 use crate::bucket::tests::open as bucket;
@@ -177,5 +178,5 @@ async fn kms_encrypts_the_identity_of_a_backup() {
     assert!(identity.starts_with("AGE-SECRET-KEY-"));
     // The encrypted identity is bound to this backup.
     context.insert("object".to_owned(), "another".to_owned());
-    assert!(kms.reveal(&guarded, &context).await.is_err());
+    assert_error(kms.reveal(&guarded, &context).await, "InvalidCiphertext");
 }

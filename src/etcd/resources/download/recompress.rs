@@ -131,6 +131,7 @@ impl<W: Write> Write for Hashed<W> {
 #[cfg(test)]
 mod tests {
     use flate2::{Compression, write::GzEncoder};
+    use property::assert_error;
 
     use super::*;
 
@@ -173,6 +174,6 @@ mod tests {
         let mut stream = Vec::new();
         let error = compress(&verified, &[], &mut stream).expect_err("another archive");
         assert!(error.to_string().contains("changed"), "{error}");
-        decompress(&stream, &[]).expect_err("an unfinished stream");
+        assert_error(decompress(&stream, &[]), "UnexpectedEof");
     }
 }

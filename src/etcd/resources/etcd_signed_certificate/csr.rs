@@ -36,6 +36,7 @@ fn parse(text: &str) -> Result<String, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
     use rcgen::{CertificateParams, KeyPair};
 
     use super::*;
@@ -50,7 +51,7 @@ mod tests {
         assert_eq!(parse(&pem::encode("NEW CERTIFICATE REQUEST", &der)), Ok(good.clone()));
         *der.last_mut().expect("a signature") ^= 1;
         for bad in [pem::encode(pem::REQUEST, &der), good + &key.serialize_pem(), String::new()] {
-            assert!(parse(&bad).is_err(), "{bad}");
+            assert_error(parse(&bad), "signature is invalid|a private key|a PEM block");
         }
     }
 }

@@ -156,6 +156,8 @@ pub(crate) fn forget(root: &Root, request: &ForgetConsumerRequest) -> Result<Out
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn consumer(name: &str, id: &str) -> Consumer {
@@ -212,7 +214,7 @@ mod tests {
         let place = root.at("/etc/step-ca");
         std::fs::create_dir_all(&place).expect("a directory");
         std::fs::write(Register::path(&place), "{}").expect("a broken register");
-        assert!(add(&root, "/etc/step-ca", &consumer("k8s", "1")).is_err());
+        assert_error(add(&root, "/etc/step-ca", &consumer("k8s", "1")), "BrokenFile");
         assert_eq!(std::fs::read(Register::path(&place)).expect("still there"), b"{}");
     }
 }

@@ -82,6 +82,7 @@ fn sorted(list: &[String]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
     use rcgen::{CertificateParams, DnType, KeyPair, SanType};
     use x509_parser::pem::Pem;
 
@@ -146,7 +147,7 @@ mod tests {
             let failed = check(&request(csr(common_name, sans))).expect_err(common_name);
             assert_eq!(failed.0.kind(), Kind::NamesRefused);
         }
-        assert!(check(&request("no request".to_owned())).is_err());
+        assert_error(check(&request("no request".to_owned())), "not PEM");
     }
 
     #[test]

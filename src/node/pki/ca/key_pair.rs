@@ -174,6 +174,8 @@ fn check_password_exists(paths: &Paths) -> Result<(), Failed> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     /// An empty CA directory, and the paths of `stage` in it.
@@ -205,7 +207,7 @@ mod tests {
         assert_eq!(failed.0.kind(), Kind::NotFound);
         assert_eq!(fs::read(&paths.key).expect("untouched"), b"key");
         fs::write(&paths.certificate, "certificate").expect("a file");
-        assert!(create(directory.path(), "/bin/false", &stage()).is_err(), "no password");
+        assert_error(create(directory.path(), "/bin/false", &stage()), "root_password is missing");
         fs::write(&paths.password, "password").expect("a file");
         assert!(!create(directory.path(), "/bin/false", &stage()).expect("whole"));
     }

@@ -161,6 +161,8 @@ impl Encrypted {
 pub(super) mod tests {
     use std::fs;
 
+    use property::assert_error;
+
     use super::*;
 
     const OTHER: &str = include_str!("sample/root_ca.crt");
@@ -203,7 +205,7 @@ pub(super) mod tests {
         assert_eq!(test_signing(path), Err(mismatch.to_owned()));
         // Truncated by a power loss.
         fs::write(path.join(INTERMEDIATE), &OTHER[..100]).expect("a file");
-        assert!(test_signing(path).is_err());
+        assert_error(test_signing(path), "is not a certificate");
     }
 
     #[test]

@@ -238,6 +238,8 @@ fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Fai
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
     use crate::{
         pki::ca::signing_key::tests::files as sample, system::command::on_a_thread,
@@ -344,7 +346,7 @@ mod tests {
     #[test]
     fn rejects_untrusted_or_non_signing_ca_copy() {
         let (from, to) = (active(), active());
-        assert!(copy_ca(&from, &to, "f00d").is_err(), "another root");
+        assert_error(copy_ca(&from, &to, "f00d"), "their root is");
         let root = format!("{PLACE}/{ROOT}");
         to.write(&root, "the keys of another CA");
         let refused = copy_ca(&from, &to, "").expect_err("another CA");

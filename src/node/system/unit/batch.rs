@@ -61,6 +61,8 @@ impl<T: Clone> Batch<T> {
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn unit(name: &str) -> [String; 1] {
@@ -90,6 +92,6 @@ mod tests {
         let batch = Batch::new();
         let bad = batch.join(&unit("bad"));
         assert_eq!(batch.run(&unit("good"), listed).expect("an answer"), "good");
-        assert!(batch.finish(&bad, &unit("bad"), listed).is_err());
+        assert_error(batch.finish(&bad, &unit("bad"), listed), "refused");
     }
 }

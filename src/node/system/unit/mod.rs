@@ -356,6 +356,8 @@ pub(crate) fn for_all(words: &[&str], units: &[String], limit: Duration) -> Resu
 
 #[cfg(test)]
 mod tests {
+    use property::assert_error;
+
     use super::*;
 
     fn fact(active_state: &str, unit_file_state: &str) -> UnitFact {
@@ -443,7 +445,7 @@ mod tests {
             "a/b.service",
             "*.service",
         ] {
-            assert!(check_name(unit).is_err(), "{unit:?}");
+            assert_error(check_name(unit), "not a valid unit name");
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::{error::Error, fs};
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use tests::{
     Outcome,
     cluster::{Member, until, while_writing},
@@ -119,7 +120,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
     move_patroni(&scene, NEW_PORT)?;
     while_writing(&members, || restart_members(&scene, gateway))?;
     let health = format!("{}/health", scene.urls(scene.hosts(), PLAINTEXT_PORT)[0]);
-    assert!(scene.get(&health, "").is_err(), "the plaintext port is open");
+    assert_error(scene.get(&health, ""), "curl: (7)");
     expect_progress(&scene, "closed")?;
     assert_eq!(primary(host)?, started, "{}", journal(host));
     scene.site.down()

@@ -1,3 +1,5 @@
+use property::assert_error;
+
 use super::*;
 use crate::backup::{
     Manifest,
@@ -57,7 +59,7 @@ fn latest_never_selects_another_cluster_with_the_same_name() {
     let sources = [name("b", 200), name("a", 100)].map(|name| name.snapshot() + "@latest");
     assert_eq!(both.choose(&new, Latest), Err(Unavailable::SeveralClusters(sources.into())));
     assert!(catalogue(&[("a", 100)]).choose(&new, Latest).is_ok());
-    assert!(catalogue(&[]).choose(&new, Latest).is_err());
+    assert_error(catalogue(&[]).choose(&new, Latest), "NoWindow");
 }
 
 #[test]
@@ -100,7 +102,7 @@ fn later_objects_of_a_superseded_or_another_cluster_never_change_a_choice() {
                     "{history} {at_s}"
                 );
             }
-            assert!(with_others.choose(&recovered, Time(230)).is_err());
+            assert_error(with_others.choose(&recovered, Time(230)), "Outside|Unrelated");
         }
     }
     let returned = catalogue(&[("a", 100), ("ar2", 200), ("a", 300)]);
@@ -204,7 +206,7 @@ fn the_next_recovery_passes_over_an_abandoned_one_even_without_a_state() {
     let (all, new) = (without_marker(all, "ar2"), Lineage::default());
     assert_eq!(chosen(&all, &new, Latest), Ok(name("ar3", 400)));
     assert_eq!(chosen(&all, &new, Time(315)), Ok(name("a", 300)));
-    assert!(all.choose(&new, Time(215)).is_err());
+    assert_error(all.choose(&new, Time(215)), "Outside");
 }
 
 #[test]

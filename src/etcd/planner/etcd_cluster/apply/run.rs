@@ -264,6 +264,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use formats::{alarm::Alarm, role::Role};
+    use property::assert_error;
 
     use super::*;
     use crate::etcd_cluster::{
@@ -407,7 +408,7 @@ mod tests {
         for key in desired.nodes.keys().filter(|key| **key != leader) {
             silence(&mut facts, key.as_str());
         }
-        assert!(healthy_peer(&desired, &facts, &other).is_err());
+        assert_error(healthy_peer(&desired, &facts, &other), "no healthy member");
     }
 
     #[test]

@@ -3,6 +3,7 @@ use std::{
     sync::Arc,
 };
 
+use property::assert_error;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{ServerConfig, ServerConnection, Stream};
 
@@ -62,8 +63,8 @@ async fn a_member_on_the_ca_host_cannot_impersonate_the_ca() {
     let refused = request(&root, member, Some(NAME)).await.expect_err("a member");
     assert!(refused.contains("not valid for name"), "{refused}");
     assert_eq!(request(&own_root, ca, Some(NAME)).await, Ok(()));
-    assert!(request(&own_root, ca, None).await.is_err(), "not its address");
-    assert!(request(&root, ca, Some(NAME)).await.is_err(), "another root");
+    assert_error(request(&own_root, ca, None).await, "not valid for name");
+    assert_error(request(&root, ca, Some(NAME)).await, "BadSignature");
 }
 
 #[tokio::test]

@@ -1,3 +1,4 @@
+use property::assert_error;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 
 use super::*;
@@ -65,7 +66,7 @@ fn copies_the_keys_and_the_effective_claims() {
     assert_eq!(*last, ROOT);
     let root = String::from_utf8_lossy(root.expose());
     assert_eq!(x509::fingerprint(&root), fact.root_fingerprint);
-    assert!(previous.files(&place, "another root").is_err());
+    assert_error(previous.files(&place, "another root"), "its root is no longer");
 
     // Keys that are in place are never written again.
     host.write("/etc/step-ca-k8s/certs/root_ca.crt", &root);

@@ -1,4 +1,5 @@
 use formats::alarm::Alarm;
+use property::assert_error;
 
 use super::*;
 use crate::{
@@ -173,7 +174,7 @@ fn planned_repairs_count_only_in_the_forecast() {
     };
     assert!(!later(&observed, &[]));
     assert!(later(&observed, &["3"]));
-    assert!(may_disrupt(&ClusterState::new(&desired, &observed), &key("1")).is_err());
+    assert_error(may_disrupt(&ClusterState::new(&desired, &observed), &key("1")), "NoQuorum");
     stop(&mut observed, "2");
     assert!(!later(&observed, &["3"]));
     assert!(later(&observed, &["2", "3"]));
