@@ -11,6 +11,7 @@ pub mod backup;
 pub mod ca;
 pub mod configuration;
 pub mod digest;
+pub mod divergence;
 pub mod domain;
 pub mod duration;
 pub mod endpoint;
