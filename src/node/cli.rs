@@ -12,9 +12,11 @@ use formats::duration;
 use crate::{
     backup,
     etcd::{defragment, drain, stop},
-    files::record::VERSION_LINE,
+    files::{record::VERSION_LINE, root::Root},
     pki::{ca, renew},
-    proxy, remove, server, status,
+    proxy, remove, server,
+    state::loaded,
+    status,
 };
 
 /// `EX_USAGE` of sysexits(3).
@@ -63,6 +65,8 @@ enum Command {
     Defragment { configuration: String },
     /// For systemd: transfer leadership, and stop the member within seconds
     Stop { configuration: String },
+    /// For systemd: note the edited files that a unit is about to load
+    RecordStart { unit: String },
     /// Test a schedule's newest backup by restoring it into a temporary member
     Rehearse { name: String },
     /// Remove a resource that `status` lists from this host, and move its data aside
@@ -155,8 +159,20 @@ async fn run(command: Command) -> Result<String, String> {
         Command::Renew { certificate, key, issuer, force } => {
             renew::run(&certificate, &key, &issuer, force).await
         }
+        Command::RecordStart { unit } => record_start(unit).await,
         Command::Status => tokio::task::block_in_place(status::status),
         Command::Leave { owner, id } => tokio::task::block_in_place(|| remove::leave(&owner, &id)),
+    }
+}
+
+/// The start waits for this, so it has a time limit. systemd ignores its failure.
+async fn record_start(unit: String) -> Result<String, String> {
+    let invocation =
+        std::env::var("INVOCATION_ID").map_err(|_| "only systemd runs this command")?;
+    let work = move || loaded::record_start(&Root::host(), &unit, &invocation);
+    match tokio::time::timeout(Duration::from_secs(5), tokio::task::spawn_blocking(work)).await {
+        Ok(Ok(result)) => result.map(|()| String::new()).map_err(|failed| failed.to_string()),
+        _ => Err("the loaded files were not recorded in time".to_owned()),
     }
 }
 

@@ -13,3 +13,8 @@ pub(crate) fn nearest(path: &Path) -> Option<StatVfs> {
 pub(crate) fn free_bytes(path: &Path) -> u64 {
     nearest(path).map_or(0, |space| space.f_bavail.saturating_mul(space.f_frsize))
 }
+
+/// The size of that file system.
+pub(crate) fn total_bytes(path: &Path) -> u64 {
+    nearest(path).map_or(0, |space| space.f_blocks.saturating_mul(space.f_frsize))
+}

@@ -7,8 +7,9 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 /// Fields that are compared or parsed, and therefore stay unchanged. Whatever the provider quotes
 /// from them goes through `host::shown`.
-const CONTENTS: [(&str, &str); 9] = [
+const CONTENTS: [(&str, &str); 10] = [
     ("FileFact", "content"),
+    ("LoadedEdit", "content"),
     ("EtcdProcess", "configuration"),
     ("CaFact", "root_pem"),
     ("Consumer", "record"),

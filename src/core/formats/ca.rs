@@ -7,6 +7,13 @@ use crate::{
     system_user,
 };
 
+/// The root certificate. Like the paths below, it is relative to the CA's directory.
+pub const ROOT: &str = "certs/root_ca.crt";
+/// The intermediate certificate, which signs.
+pub const INTERMEDIATE: &str = "certs/intermediate_ca.crt";
+/// step-ca's configuration.
+pub const CONFIGURATION: &str = "config/ca.json";
+
 /// The parts of a CA's key material. The helper reports a hash for each, under its [`Part::key`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {

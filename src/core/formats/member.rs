@@ -10,6 +10,12 @@ pub fn owner(cluster: &Name) -> String {
     format!("etcd_cluster/{cluster}")
 }
 
+/// Whether a running unit may have read a file's current content. One that is still starting has
+/// no `active_since_ms`, and systemd reports whole seconds.
+pub fn may_have_read(active_since_ms: i64, modified_ms: i64) -> bool {
+    active_since_ms == 0 || active_since_ms / 1000 >= modified_ms / 1000
+}
+
 /// The cluster that an owner name in the ledger stands for, if any.
 pub fn cluster_of(owner: &str) -> Option<Name> {
     Name::parse(owner.strip_prefix("etcd_cluster/")?).ok()

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, fmt};
 
 use crate::name::Name;
 
-/// The certificates on a host, and their CAs.
+/// What only a renewal timer can keep current: the free disk space, and whether the CAs respond.
+pub const REPORT_FILE: &str = "/var/lib/etcd-node/metrics/report.prom";
+
+/// The certificates on a host.
 pub const CERTIFICATES_FILE: &str = "/var/lib/etcd-node/metrics/certificates.prom";
 
 /// The version of the helper that timers run.

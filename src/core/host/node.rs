@@ -91,7 +91,7 @@ impl Interceptor for Operator {
 #[macro_export]
 macro_rules! rpc {
     ($method:ident, $request:expr) => {
-        |mut client| async move { client.$method($request).await }
+        |mut client: $crate::Client| async move { client.$method($request).await }
     };
 }
 

@@ -16,13 +16,57 @@ pub(super) struct Done {
     /// SHA-256 of the CA archive; empty for a cluster backup.
     pub(super) content: String,
     /// Problems that did not prevent the backup.
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Warning>,
+}
+
+/// A sentence, and the part of the run that it concerns.
+pub(super) type Warning = (Part, String);
+
+/// What can fail in a run whose backup succeeds.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Part {
+    PreviousBackup,
+    Quorum,
+    Divergence,
+    LocalCopy,
+    Deltas,
+    Users,
+    Pruning,
+    Ping,
+}
+
+impl Part {
+    pub(super) const ALL: [Self; 8] = [
+        Self::PreviousBackup,
+        Self::Quorum,
+        Self::Divergence,
+        Self::LocalCopy,
+        Self::Deltas,
+        Self::Users,
+        Self::Pruning,
+        Self::Ping,
+    ];
+
+    /// Its name in the record and the metrics.
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::PreviousBackup => "previous_backup",
+            Self::Quorum => "quorum",
+            Self::Divergence => "divergence",
+            Self::LocalCopy => "local_copy",
+            Self::Deltas => "deltas",
+            Self::Users => "users",
+            Self::Pruning => "pruning",
+            Self::Ping => "ping",
+        }
+    }
 }
 
 /// The warning for a local copy that cannot be written.
-pub(super) fn only_in_bucket(failed: &Failed) -> String {
-    format!(
-        "The local copy was skipped, so the backup is only in the bucket: {}",
-        failed.with_hint()
+pub(super) fn only_in_bucket(failed: &Failed) -> Warning {
+    let why = failed.with_hint();
+    (
+        Part::LocalCopy,
+        format!("The local copy was skipped, so the backup is only in the bucket: {why}"),
     )
 }

@@ -11,7 +11,7 @@ use super::{
     attempt::{BASE, Done, only_in_bucket},
     claim::{self, Turn},
     destination::{directory, open, store_failure},
-    job,
+    job, stock,
 };
 use crate::{
     clock, ensure::check_mounted, failure::Failed, files::root::Root, pki::ca,
@@ -60,7 +60,7 @@ pub(super) async fn attempt(
     };
     let before = job::load_record(root, &job.name);
     let is_saved = before.content == content && before.fingerprint == job.fingerprint();
-    if is_saved && !is_forced && backup_exists(&places, &folder, &before.object).await? {
+    if is_saved && !is_forced && stock::has(bucket.as_ref(), job, &before.object).await? {
         let text = format!("the CA is unchanged since {}", before.object);
         // A standby cannot know whether the active node has newer keys.
         let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
@@ -104,17 +104,4 @@ pub(super) async fn attempt(
     let text = format!("backed up the CA in {:.1} s: {path}", started.elapsed().as_secs_f64());
 
     Ok(done(text, path, true))
-}
-
-/// Whether the newest backup still exists. A user may have emptied the store.
-async fn backup_exists(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
-    match (places.bucket, places.directory) {
-        (Some(bucket), _) => {
-            let start = format!("s3://{}/", bucket.name());
-            let path = object.strip_prefix(&start).unwrap_or(folder);
-            let found = bucket.list(path).await.map_err(store_failure)?;
-            Ok(!found.is_empty())
-        }
-        _ => Ok(std::path::Path::new(object).exists()),
-    }
 }

@@ -5,7 +5,7 @@ use formats::{
     metrics::Gauges,
 };
 
-use super::job::load_progress;
+use super::{attempt::Part, job::load_progress};
 use crate::{
     failure::Failed,
     files::{record::write_metrics, root::Root},
@@ -58,6 +58,25 @@ pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Faile
             "etcd_backup_recovery_point_timestamp_seconds",
             "Time of the newest recovery point known to this host.",
             progress.at_ms / 1000,
+        );
+    }
+    if let Some(capacity) = record.capacity {
+        add(
+            "etcd_backup_directory_capacity",
+            "Number of backups of the latest size that fit in the local directory.",
+            capacity.cast_signed(),
+        );
+        add(
+            "etcd_backup_retention_seconds",
+            "How long every backup is kept there.",
+            i64::from(job.retention.days) * 86_400,
+        );
+    }
+    for part in Part::ALL.map(Part::as_str) {
+        gauges.add(
+            ("etcd_backup_warning", "Whether this part of the last run on this host has failed."),
+            &[labels[0], labels[1], ("part", part)],
+            record.failed_parts.iter().any(|failed| failed == part).into(),
         );
     }
     write_metrics(root, &metrics_file(&job.name), &gauges)

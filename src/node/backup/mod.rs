@@ -22,6 +22,7 @@ mod snapshot;
 mod source;
 mod spool;
 mod standing;
+mod stock;
 mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};

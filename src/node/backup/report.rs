@@ -13,7 +13,10 @@ use formats::{
     timestamp::rfc3339,
 };
 
-use super::{attempt::Done, job, metrics};
+use super::{
+    attempt::{Done, Warning},
+    job, metrics, stock,
+};
 use crate::{clock, failure::Failed, files::root::Root};
 
 /// The size at which the log is rotated. One old log is kept.
@@ -57,7 +60,9 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
             object: done.place.clone(),
             content: done.content.clone(),
             fingerprint: job.fingerprint(),
-            warnings: done.warnings.clone(),
+            warnings: done.warnings.iter().map(|(_, text)| text.clone()).collect(),
+            failed_parts: done.warnings.iter().map(|(part, _)| part.as_str().to_owned()).collect(),
+            capacity: stock::capacity(root, job),
             failures: 0,
             error: String::new(),
             superseded_by: String::new(),
@@ -66,6 +71,16 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
         Err(why) => Record { failures: before.failures + 1, error: why.to_owned(), ..before },
     };
     write(root, job, record);
+}
+
+/// Adds to the recorded result, once for each part until the next backup succeeds.
+pub(super) fn add_warning(root: &Root, job: &Job, (part, text): Warning) {
+    let mut record = job::load_record(root, &job.name);
+    if !record.failed_parts.iter().any(|failed| failed == part.as_str()) {
+        record.failed_parts.push(part.as_str().to_owned());
+        record.warnings.push(text);
+        write(root, job, record);
+    }
 }
 
 /// Records that the marker at this location has stopped the uploads.

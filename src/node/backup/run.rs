@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::{
     access,
-    attempt::{BASE, Done, only_in_bucket},
+    attempt::{BASE, Done, Part, only_in_bucket},
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
@@ -21,10 +21,10 @@ use super::{
     snapshot::{self, BUFFERED_CHUNKS},
     source::{self, Source},
     standing::{self, Standing},
+    stock::{self, check_directory},
 };
 use crate::{
-    clock, disk_space,
-    ensure::check_mounted,
+    clock,
     failure::Failed,
     files::root::Root,
     progress::Tracker,
@@ -34,8 +34,6 @@ use crate::{
 
 /// The lowest expected throughput to a store.
 const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
-/// Space that local copies leave free for a member's WAL: five 64 MiB segments and the next one.
-const WAL_RESERVE_BYTES: u64 = 384 << 20;
 
 /// Takes a backup for the schedule `name` if this host is elected, or unconditionally if
 /// `is_forced`.
@@ -67,7 +65,7 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     };
     let (text, is_ours) = match &result {
         Ok(done) => {
-            for warning in &done.warnings {
+            for (_, warning) in &done.warnings {
                 report::log(&root, &name, warning);
             }
             report::record(&root, &job, Ok(done));
@@ -82,6 +80,11 @@ pub(crate) async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     report::log(&root, &name, &text);
     if is_ours && let Some(why) = report::ping(&secrets, result.is_ok()).await {
         report::log(&root, &name, &why);
+        report::add_warning(
+            &root,
+            &job,
+            (Part::Ping, format!("The monitor was not notified: {why}.")),
+        );
     }
     if result.is_err() {
         return Err(text);
@@ -105,15 +108,16 @@ async fn back_up_and_prune(
     // Prune first, because the backup may need the space.
     let prune_warning = prune::directory(root, job);
     let mut done = Box::pin(attempt(root, job, secrets, is_forced)).await?;
-    done.warnings.extend(prune_warning);
     if let Err(failed) = Box::pin(access::save(root, job, secrets)).await {
-        let text = format!("the users, roles and revocations were not saved: {failed}");
-        report::log(root, &job.name, &text);
+        let text = format!("The users, roles and revocations were not saved: {failed}.");
+        done.warnings.push((Part::Users, text));
     }
-    done.warnings.extend(match unconfirmed.filter(|_| job.cleans_bucket) {
+    let of_bucket = match unconfirmed.filter(|_| job.cleans_bucket) {
         Some(why) => Some(format!("Expired backups were not deleted: {why}.")),
         None => Box::pin(prune::bucket(root, job, secrets)).await,
-    });
+    };
+    done.warnings
+        .extend(prune_warning.into_iter().chain(of_bucket).map(|text| (Part::Pruning, text)));
     Ok(done)
 }
 
@@ -189,6 +193,11 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     }
     if is_restored && let Some(why) = report::call(secrets, secrets.rehearsal_url.as_ref()).await {
         report::log(root, &job.name, &format!("calling the restore test URL failed: {why}"));
+        report::add_warning(
+            root,
+            job,
+            (Part::Ping, format!("The restore test URL failed: {why}.")),
+        );
     }
     summary
 }
@@ -244,7 +253,7 @@ async fn attempt(
     let must_verify_settings = job::must_verify_settings(root, job);
     // The timeline of the deltas depends on the settings, which the copy may lose.
     let configured = job;
-    let (mut warnings, mut job) = (Vec::new(), job.clone());
+    let (mut warnings, mut job) = (source.warnings(), job.clone());
     if let Err(failed) = check_directory(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);
@@ -297,16 +306,16 @@ async fn attempt(
         claim::release(bucket, claim).await;
     }
     let written = taken?;
-    if !source.fact.linearizable {
-        warnings.push(
-            "The latest backup was taken without quorum, and may lack recent writes.".to_owned(),
-        );
-    } else if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
+    // One host is enough, and a backup on demand is the remedy.
+    if !is_forced {
+        warnings.extend(Box::pin(stock::check_previous(root, configured, bucket.as_ref())).await);
+    }
+    if let (true, Some(_), Some(bucket)) = (source.fact.linearizable, job.deltas, &bucket)
         && let Err(failed) =
             Box::pin(chain::join(root, configured, bucket, &source, &written.name)).await
     {
-        warnings
-            .push(format!("Deltas cannot be applied to the latest backup: {}", failed.with_hint()));
+        let text = format!("Deltas cannot be applied to the latest backup: {}", failed.with_hint());
+        warnings.push((Part::Deltas, text));
     }
     let place = match &bucket {
         Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),
@@ -327,27 +336,6 @@ async fn attempt(
         content: String::new(),
         warnings,
     })
-}
-
-/// Fails if the directory's disk is not mounted, or if a local copy of `size` bytes would leave a
-/// member on the same disk too little space for defragmentation and its WAL.
-fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
-    let Some(directory) = &job.directory else {
-        return Ok(());
-    };
-    check_mounted(root, directory)?;
-    let (needed, free) =
-        (2 * size + WAL_RESERVE_BYTES, disk_space::free_bytes(&root.at(directory)));
-    if free >= needed {
-        return Ok(());
-    }
-    let message = format!(
-        "{directory} has {} MiB free, but a local copy requires {} MiB",
-        free >> 20,
-        needed >> 20
-    );
-    Err(Failed::new(Kind::DiskFull, directory, message)
-        .hint("Free up space there, or lower `retention.days`."))
 }
 
 /// The path of the local copy.

@@ -2,16 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use formats::{alarm::Alarm, backup::Job, health::MemberHealth, name::Name, revocation};
+use formats::{
+    alarm::Alarm,
+    backup::Job,
+    divergence::{Position, Verdict},
+    health::MemberHealth,
+    name::Name,
+    revocation,
+};
 use futures::future::join_all;
 
-use super::{job, limits};
+use super::{
+    attempt::{Part, Warning},
+    job, limits,
+};
 use crate::{
     client,
     failure::Failed,
     files::{bounded, root::Root},
     observe,
-    proto::{EtcdFact, EtcdQuery, ReadSnapshotRequest, SnapshotSource, failure::Kind},
+    proto::{EtcdFact, EtcdQuery, LogPosition, ReadSnapshotRequest, SnapshotSource, failure::Kind},
 };
 
 /// The timeout for opening the stream. A member under heavy write load responds slowly.
@@ -24,9 +34,25 @@ pub(crate) struct Source {
     /// The connection settings for the snapshot stream.
     pub(super) query: EtcdQuery,
     pub(super) fact: EtcdFact,
+    /// Its position once all members had responded, if writes were in progress.
+    later: Option<Position>,
+    /// The nodes that were passed over because their data differs.
+    pub(super) diverged: Vec<String>,
 }
 
 impl Source {
+    /// What a backup from this member has to report.
+    pub(super) fn warnings(&self) -> Vec<Warning> {
+        let diverged = self.diverged.iter().map(|node| {
+            (
+                Part::Divergence,
+                format!("Member {node} was not backed up, because its data had diverged."),
+            )
+        });
+        let text = "The latest backup was taken without quorum, and may lack recent writes.";
+        diverged.chain((!self.fact.linearizable).then(|| (Part::Quorum, text.to_owned()))).collect()
+    }
+
     /// The snapshot's metadata. The limits are read from the local member's configuration file.
     pub(super) fn about(
         &self,
@@ -94,9 +120,23 @@ async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source
             node: node.clone(),
             fact: observe::member(root, &with_limit(0)).await,
             query: with_limit(STREAM_TIMEOUT_MS),
+            later: None,
+            diverged: Vec::new(),
         }
     });
-    join_all(probes).await
+    let mut sources = join_all(probes).await;
+    // Newer writes hide what a member lacks from those that were queried before it.
+    let positions = sources.iter().filter_map(|source| position(&source.fact));
+    let indexes = positions.flat_map(|at| [at.first_index, at.last_index]);
+    if indexes.collect::<BTreeSet<_>>().len() > 1 {
+        let again = sources.iter_mut().filter(|source| source.fact.position.is_some());
+        let again = again.map(|source| async {
+            let query = EtcdQuery { timeout_ms: 0, lazy_alarms: true, ..source.query.clone() };
+            source.later = position(&observe::member(root, &query).await);
+        });
+        join_all(again.collect::<Vec<_>>()).await;
+    }
+    sources
 }
 
 /// Chooses a member only if all members are healthy. Otherwise returns the reason.
@@ -110,8 +150,8 @@ pub(super) async fn all(root: &Root, request: &ReadSnapshotRequest) -> Result<So
     choose(sources, &request.node)
 }
 
-/// Chooses a healthy member. Prefers a follower, because the leader is busier, and then the local
-/// member.
+/// Chooses a healthy member whose data has not diverged. Prefers a follower, because the leader is
+/// busier, and then the local member.
 pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, Failed> {
     let cluster = &request.cluster;
     choose(probe_members(root, request).await, &request.node).map_err(|why| {
@@ -150,17 +190,37 @@ fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> 
     });
     let (healthy, others): (Vec<_>, Vec<_>) =
         sources.into_iter().partition(|source| fault(&source.fact).is_none());
-    let rank = |source: &Source| {
-        let fact = &source.fact;
-        (fact.leader_id == fact.member_id, source.node != local_node)
+    let positions: Vec<Position> = healthy.iter().filter_map(|one| position(&one.fact)).collect();
+    let later: Vec<Position> = healthy.iter().filter_map(|one| one.later).collect();
+    let verdict = |fact: &EtcdFact| {
+        let voters = fact.members.iter().filter(|member| !member.is_learner).count();
+        position(fact).map_or(Verdict::Consistent, |own| {
+            own.verdict(&positions, voters).max(own.verdict(&later, voters))
+        })
     };
-    healthy.into_iter().min_by_key(rank).ok_or_else(|| {
+    let diverged = healthy.iter().filter(|one| verdict(&one.fact) != Verdict::Consistent);
+    let diverged = diverged.map(|one| one.node.clone()).collect();
+    let rank = |Source { fact, node, .. }: &Source| {
+        (
+            verdict(fact),
+            fact.position.is_none(),
+            fact.leader_id == fact.member_id,
+            node != local_node,
+        )
+    };
+    let best = healthy.into_iter().min_by_key(rank);
+    best.map(|best| Source { diverged, ..best }).ok_or_else(|| {
         let faults = others.iter().map(|source| {
             let why = fault(&source.fact).unwrap_or_default();
             format!("{}: {why}", source.node)
         });
         faults.collect::<Vec<_>>().join("; ")
     })
+}
+
+fn position(fact: &EtcdFact) -> Option<Position> {
+    let LogPosition { revision, first_index, last_index } = fact.position?;
+    Some(Position { revision, first_index, last_index, leader_id: fact.leader_id })
 }
 
 /// Why a member cannot provide a reliable snapshot.
@@ -199,7 +259,13 @@ mod tests {
             ..EtcdFact::default()
         };
         change(&mut fact);
-        Source { node: node.to_owned(), query: EtcdQuery::default(), fact }
+        Source {
+            node: node.to_owned(),
+            query: EtcdQuery::default(),
+            fact,
+            later: None,
+            diverged: Vec::new(),
+        }
     }
 
     fn chosen(sources: Vec<Source>, local_node: &str) -> Result<String, String> {
@@ -213,6 +279,24 @@ mod tests {
         assert_eq!(chosen(all(), "a").as_deref(), Ok("b"));
         assert_eq!(chosen(all(), "c").as_deref(), Ok("c"));
         assert_eq!(chosen(vec![source("a", 1, |_| {})], "a").as_deref(), Ok("a"));
+    }
+
+    #[test]
+    fn a_diverged_member_is_passed_over_even_for_the_leader() {
+        let at = |node, id, revision| {
+            source(node, id, |fact| {
+                fact.members = [1, 2, 3]
+                    .map(|id| crate::proto::EtcdMember { id, ..Default::default() })
+                    .into();
+                fact.position = Some(LogPosition { revision, first_index: 70, last_index: 70 });
+            })
+        };
+        assert_eq!(
+            chosen(vec![at("a", 1, 52), at("b", 2, 60), at("c", 3, 52)], "b").as_deref(),
+            Ok("c")
+        );
+        let without_majority = choose(vec![at("a", 1, 52), at("b", 2, 32)], "b").expect("a source");
+        assert_eq!((&*without_majority.node, without_majority.warnings().len()), ("a", 1));
     }
 
     #[test]

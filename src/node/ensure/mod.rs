@@ -22,7 +22,7 @@ use crate::{
     proto::{EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
     state::{
         ledger::{Ledger, Ownership},
-        lock,
+        loaded, lock,
     },
     system::{account, unit},
 };
@@ -57,6 +57,7 @@ pub(crate) fn ensure(
         _ => gateway::expand(root, item),
     });
     let expanded = expanded.collect::<Result<Vec<_>, _>>()?;
+    preserve_loaded(root, &before, &expanded.iter().flatten().map(label).collect::<Vec<_>>());
     for item in expanded.iter().flatten() {
         track(root, &mut ledger, &request.owner, item)?;
     }
@@ -99,6 +100,21 @@ pub(crate) fn ensure(
         outcomes[at] = reload(&ledger, &request.owner, units_changed)?.into();
     }
     Ok(EnsureResponse { outcomes })
+}
+
+/// Before edited files are repaired, notes which services have loaded them. Those of other owners
+/// share the trusted roots. A failure must not block the repair.
+fn preserve_loaded(root: &Root, ledger: &Ledger, paths: &[&str]) {
+    let is_hashed =
+        |path: &&str| ledger.find(path, &[]).is_some_and(|(_, hash, _)| !hash.is_empty());
+    let paths: Vec<&str> = paths.iter().copied().filter(is_hashed).collect();
+    if loaded::edited(root, ledger, &paths).is_empty() {
+        return;
+    }
+    let units = ledger.owners.keys().flat_map(|owner| ledger.units(owner)).map(str::to_owned);
+    for unit in unit::facts(&units.collect::<Vec<_>>()).into_iter().flatten() {
+        let _ = loaded::preserve(root, ledger, &unit);
+    }
 }
 
 /// The item's name in the audit log.
@@ -196,7 +212,7 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
                 Ownership::Unknown | Ownership::Other(_) => Ok(Outcome::NotNeeded),
             }
         }
-        Some(Desired::TimerHelper(_)) => timer_helper::point(root),
+        Some(Desired::TimerHelper(_)) => timer_helper::install(root, ledger),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::chown(root, desired),
         Some(

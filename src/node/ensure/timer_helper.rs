@@ -15,6 +15,7 @@ use crate::{
     failure::Failed,
     files::{atomic, digest, record, root::Root},
     proto::Outcome,
+    state::{ledger::Ledger, own_files},
     system::command,
 };
 
@@ -27,8 +28,22 @@ const NAME: &str = "etcd-node";
 /// This process's binary, which is readable even after its file is deleted.
 const OWN_BINARY: &str = "/proc/self/exe";
 
+/// Installs or repairs the helper and its own files.
+pub(super) fn install(root: &Root, ledger: &mut Ledger) -> Result<Outcome, Failed> {
+    let outcome = point(root)?;
+    own_files::protect(root)?;
+    if Ledger::lost_file(root).is_some() {
+        ledger.save(root)?;
+    }
+    let (mut gauges, version) = (Gauges::default(), version(root));
+    let labels = [("version", version.as_deref().unwrap_or(record::VERSION))];
+    gauges.add(("etcd_node_info", "The version of the helper that timers run."), &labels, 1);
+    record::write_metrics(root, HELPER_FILE, &gauges)?;
+    Ok(outcome)
+}
+
 /// Points the timers to this helper, unless they already use a newer one.
-pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
+fn point(root: &Root) -> Result<Outcome, Failed> {
     let is_newer = version(root)
         .and_then(|installed| {
             Some((Version::parse(&installed).ok()?, Version::parse(record::VERSION).ok()?))
@@ -52,10 +67,6 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     atomic::sync_directory(&cached)
         .and_then(|()| atomic::sync_parent(&cached))
         .map_err(|error| Failed::io("writing", &cached, &error))?;
-    let mut gauges = Gauges::default();
-    let version = [("version", record::VERSION)];
-    gauges.add(("etcd_node_info", "The version of the helper that timers run."), &version, 1);
-    record::write_metrics(root, HELPER_FILE, &gauges)?;
     atomic::link(&current, &directory)?;
     Ok(if before.is_some() { Outcome::Updated } else { Outcome::Added })
 }

@@ -1,11 +1,11 @@
 //! The helper's JSON files. Each has a format number, and newer formats are rejected.
 
-use std::{io, path::Path};
+use std::{io, os::unix::fs::MetadataExt, path::Path};
 
 use formats::metrics::Gauges;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{atomic, ownership::Ids, root::Root};
+use super::{atomic, bounded, ownership::Ids, root::Root};
 use crate::{failure::Failed, proto::failure::Kind};
 
 /// The IDs that own the helper's files: root on a host, and the current user in a test.
@@ -50,6 +50,12 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Optio
 
 /// Atomically writes a file of metrics, which `node_exporter` must be able to read.
 pub(crate) fn write_metrics(root: &Root, path: &str, gauges: &Gauges) -> Result<(), Failed> {
+    let is_current = |file: bounded::Content| {
+        file.bytes == gauges.to_string().as_bytes() && file.found.mode() & 0o777 == 0o644
+    };
+    if bounded::read(&root.at(path)).is_ok_and(is_current) {
+        return Ok(());
+    }
     let path = root.at(path);
     if let Some(directory) = path.parent() {
         atomic::create_directories(directory)

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use formats::pem;
+
 use crate::{
     failure::{Failed, chain},
     files::root::Root,
@@ -41,7 +43,8 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.lost = ca::missing_files(root, directory);
     fact.parts = ca::parts(&place);
     if fact.lost.is_empty() {
-        fact.trial_error = Some(ca::test_signing(&place).err().unwrap_or_default());
+        let tested = ca::test_signing(&place).and_then(|()| ca::test_provisioner_key(&place));
+        fact.trial_error = Some(tested.err().unwrap_or_default());
     }
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();
@@ -52,6 +55,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     let request =
         input::read_to_string(place.join(ca::REQUEST), input::SMALL_FILE_BYTES).unwrap_or_default();
     fact.request_der = x509::first_in_pem(&request).unwrap_or_default();
+    fact.lacks_register = !place.join(ca::REGISTER).exists();
     fact.consumers = Register::load(&place)?.all();
     match Configuration::load(&place) {
         Ok(configuration) => {
@@ -64,6 +68,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
         Ok(()) => fact.healthy = true,
         Err(why) => fact.error = why,
     }
+    fact.has_extra_roots = pem::blocks(&root_pem).len() > 1;
     fact.root_pem = root_pem;
     Ok(fact)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use etcd_client::GetOptions;
+use etcd_client::{GetOptions, StatusResponse};
 use formats::{
     alarm::Alarm,
     etcd_request::Minor,
@@ -19,7 +19,7 @@ use crate::{
         peer_url, text, tls_fault, with_current_endpoint,
     },
     files::root::Root,
-    proto::{EtcdFact, EtcdMember, EtcdQuery},
+    proto::{EtcdFact, EtcdMember, EtcdQuery, LogPosition},
     system::latency::accepts,
 };
 
@@ -155,6 +155,9 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     let members = members.map_err(|error| format!("member list: {}", text(&error)))?;
     fact.members = members.members().iter().map(member).collect();
     fact.alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
+    if fact.linearizable {
+        fact.position = client.status().await.ok().and_then(|second| position(&status, &second));
+    }
     if fact.linearizable && has_alarm(fact, &Alarm::Corrupt) {
         fact.data_hash = data_hash(root, query).await;
     }
@@ -169,6 +172,17 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         fact.has_history = client.get(PROBE_KEY, Some(previous)).await.is_ok();
     }
     Ok(())
+}
+
+/// See [`formats::divergence`]. A change of the leader, or a restart in between, gives none.
+fn position(first: &StatusResponse, second: &StatusResponse) -> Option<LogPosition> {
+    let (first_index, last_index) = (first.raft_applied_index(), second.raft_index());
+    let is_steady = first.leader() == second.leader() && (1..=last_index).contains(&first_index);
+    is_steady.then_some(LogPosition {
+        revision: second.header()?.revision(),
+        first_index,
+        last_index,
+    })
 }
 
 async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {

@@ -8,7 +8,7 @@ use crate::{
     files::{bounded, record, root::Root, tree::Tree},
     install,
     proto::{FileFact, FileQuery, file_fact::Kind},
-    state::ledger::{Ledger, is_secret},
+    state::ledger::{Ledger, holds_secret, is_secret},
     system::account,
 };
 
@@ -52,8 +52,7 @@ pub(super) fn fact(
             fact.sha256 = ledger.fingerprint(&query.path, &content);
             let returns_content = query.content
                 && found.len() <= CONTENT_LIMIT
-                && !is_secret(&query.path)
-                && !has_private_key(&content);
+                && !holds_secret(&query.path, &content);
             fact.content = returns_content.then(|| String::from_utf8(content).ok()).flatten();
         } else if found.uid() == record::root_ids().uid {
             fact.sha256 = crate::files::digest::binary(&path).unwrap_or_default();
@@ -87,10 +86,4 @@ pub(super) fn fact(
     };
     fact.kind = kind.into();
     Ok(fact)
-}
-
-/// Private keys are never returned, whatever the file's name.
-fn has_private_key(content: &[u8]) -> bool {
-    const MARK: &[u8] = b"PRIVATE KEY";
-    content.windows(MARK.len()).any(|window| window == MARK)
 }

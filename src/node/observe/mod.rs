@@ -10,6 +10,7 @@ mod file;
 mod firewall;
 mod host;
 mod listener;
+mod owner;
 mod peer_port;
 mod processes;
 #[cfg(test)]
@@ -31,11 +32,8 @@ use crate::{
     files::root::Root,
     pki::{renew, x509},
     progress,
-    proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
-    state::{
-        audit_log, journal,
-        ledger::{ItemKind, Ledger, SharedKind},
-    },
+    proto::{IssuerFact, ObserveRequest, ObserveResponse, UserFact},
+    state::{audit_log, journal, ledger::Ledger},
     system::{account, port, unit},
 };
 
@@ -69,10 +67,13 @@ pub(crate) async fn observe(
     let units = task::spawn_blocking({
         let (names, reasons) = (request.units.clone(), request.reasons.clone());
         let (root, listeners) = (root.clone(), request.listeners.clone());
-        let ledger = Arc::clone(&ledger);
+        let (ledger, files) = (Arc::clone(&ledger), request.files.clone());
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
+            for fact in &mut facts {
+                owner::add_loaded_edits(&root, &ledger, fact, &files);
+            }
             let active = facts.iter().filter(|fact| unit::state(fact) == ActiveState::Active);
             let active: Vec<String> = active.map(|fact| fact.name.clone()).collect();
             let conflicts = conflict::all(&root, &ledger, &listeners, &active)?;
@@ -162,8 +163,9 @@ fn local_facts(
             .owners
             .keys()
             .filter(|name| is_requested(name))
-            .map(|name| owner(ledger, name))
+            .map(|name| owner::fact(root, ledger, name, request.owners.contains(name)))
             .collect(),
+        installation: (!request.owners.is_empty()).then(|| owner::installation(root)),
         journal: journal::all(root)?
             .into_iter()
             .filter(|entry| is_requested(&entry.owner))
@@ -174,29 +176,6 @@ fn local_facts(
         space: request.space.iter().map(|path| space::fact(root, path)).collect(),
         ..others
     })
-}
-
-fn owner(ledger: &Ledger, name: &str) -> OwnerFact {
-    let entry = &ledger.owners[name];
-    let shared = ledger.shared.iter().filter(|(_, shared)| {
-        shared.owners.contains(name)
-            && matches!(shared.kind, SharedKind::File | SharedKind::Unit | SharedKind::Link)
-    });
-    OwnerFact {
-        owner: name.to_owned(),
-        id: entry.id.clone(),
-        ports: entry.ports.iter().map(|port| u32::from(*port)).collect(),
-        manifest: entry.manifest.clone(),
-        paths: entry
-            .items
-            .iter()
-            .filter(|(_, item)| item.kind != ItemKind::Unit)
-            .map(|(path, _)| path)
-            .chain(shared.map(|(path, _)| path))
-            .cloned()
-            .collect(),
-        units: ledger.units(name).map(str::to_owned).collect(),
-    }
 }
 
 fn user(root: &Root, ledger: &Ledger, name: &str) -> UserFact {

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use rustix::fs::StatVfsMountFlags;
 
 use crate::{
-    disk_space::{free_bytes, nearest},
+    disk_space::{free_bytes, nearest, total_bytes},
     ensure::mount_point,
     files::flags::NOEXEC,
     files::root::Root,
@@ -21,6 +21,7 @@ pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {
         mount_point: mount_point(root, path).unwrap_or_default(),
         path: path.to_owned(),
         free_bytes: free_bytes(&place),
+        total_bytes: total_bytes(&place),
         noexec: flags.contains(NOEXEC),
         read_only: flags.contains(StatVfsMountFlags::RDONLY),
     }

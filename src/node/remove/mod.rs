@@ -22,7 +22,7 @@ use crate::{
     state::{
         journal,
         ledger::{ItemKind, Ledger, Owner, SharedKind, check_owner, has_extension},
-        lock,
+        loaded, lock,
         uninstall::remove_helper_if_unused,
     },
     system::{account, unit},
@@ -72,7 +72,7 @@ pub(crate) fn remove(
     release_shared(root, &mut ledger, &request.owner)?;
     ledger.owners.remove(&request.owner);
     ledger.save(root)?;
-    renew::metrics::forget(root, &request.owner)?;
+    renew::metrics::forget(root, &ledger);
     journal::clear(root, &request.owner, "")?;
     let host_clean = remove_helper_if_unused(root, &ledger)?;
     Ok(RemoveResponse { outcome: Outcome::Updated.into(), kept, host_clean })
@@ -120,6 +120,9 @@ fn stop_units(
     for path in paths {
         remove_file(&root.at(path))?;
         remove_wants(root, path);
+    }
+    for unit in &units {
+        loaded::forget(root, unit);
     }
     for timer in units.iter().filter(|name| has_extension(name, "timer")) {
         remove_file(&root.at(&format!("{STAMPS}/stamp-{timer}")))?;

@@ -49,7 +49,8 @@ impl Node for Service {
         let request = request.into_inner();
         let labels: Vec<&str> = request.items.iter().map(ensure::label).collect();
         let call = call.of(&request.owner, &labels.join(" "));
-        self.change(call, move |root, operator| ensure::ensure(root, &request, operator)).await
+        self.change_files(call, move |root, operator| ensure::ensure(root, &request, operator))
+            .await
     }
 
     async fn install(
@@ -104,8 +105,10 @@ impl Node for Service {
         let call = Call::new("InstallCertificate", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, operator| certificate::install(root, &request, operator))
-            .await
+        self.change_files(call, move |root, operator| {
+            certificate::install(root, &request, operator)
+        })
+        .await
     }
 
     async fn initialise_ca(
@@ -115,7 +118,8 @@ impl Node for Service {
         let call = Call::new("InitialiseCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.directory);
-        self.change(call, move |root, operator| ca::initialise(root, &request, operator)).await
+        self.change_files(call, move |root, operator| ca::initialise(root, &request, operator))
+            .await
     }
 
     async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
@@ -372,7 +376,8 @@ impl Node for Service {
         let call = Call::new("TakeOver", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.unit);
-        self.change(call, move |root, operator| takeover::take_over(root, &request, operator)).await
+        self.change_files(call, move |root, operator| takeover::take_over(root, &request, operator))
+            .await
     }
 
     async fn retire_ca(

@@ -12,7 +12,9 @@ use super::{
     in_flight::InFlight,
     summary::Summary,
 };
-use crate::{failure::Failed, files::root::Root, state::lock};
+use crate::{
+    failure::Failed, files::root::Root, pki::renew::metrics::write_certificates, state::lock,
+};
 
 pub(super) type Answer<T> = Result<Response<T>, Status>;
 
@@ -51,6 +53,19 @@ impl Service {
             result
         });
         Ok(Response::new(task.await.map_err(|error| panicked(name, error))??))
+    }
+
+    /// Like [`Self::change`], for calls that may add or replace a certificate. Its expiry must have
+    /// a metric even if no timer renews it.
+    pub(super) async fn change_files<T: Summary + Send + 'static>(
+        &self,
+        call: Call,
+        work: impl FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
+    ) -> Answer<T> {
+        self.change(call, |root, operator| {
+            work(root, operator).inspect(|_| write_certificates(root))
+        })
+        .await
     }
 
     /// Like [`Self::change`], for calls that wait on the network.

@@ -167,6 +167,13 @@ impl Ledger {
         }
     }
 
+    /// The ledger or its copy, if it is missing or cannot be parsed.
+    pub(crate) fn lost_file(root: &Root) -> Option<&'static str> {
+        let is_lost =
+            |path: &&str| !matches!(record::read::<Self>(&root.at(path), FORMAT), Ok(Some(_)));
+        reuse::intact(root).is_none().then(|| [FILE, COPY].into_iter().find(is_lost))?
+    }
+
     /// Seeds the hash cache with the hashes recorded when the binaries were installed.
     pub(crate) fn seed_hash_cache(&self) {
         for shared in self.shared.values() {
@@ -391,6 +398,12 @@ impl Ledger {
 /// Whether a file's content and unsalted hash must never leave the host.
 pub(crate) fn is_secret(path: &str) -> bool {
     path.contains("/secrets/") || has_extension(path, "key")
+}
+
+/// Whether this content must never leave the host. That holds for a private key in any file.
+pub(crate) fn holds_secret(path: &str, content: &[u8]) -> bool {
+    const MARK: &[u8] = b"PRIVATE KEY";
+    is_secret(path) || content.windows(MARK.len()).any(|window| window == MARK)
 }
 
 /// Whether the last part of a path or name ends with `.extension`.

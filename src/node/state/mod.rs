@@ -3,5 +3,7 @@
 pub(crate) mod audit_log;
 pub(crate) mod journal;
 pub(crate) mod ledger;
+pub(crate) mod loaded;
 pub(crate) mod lock;
+pub(crate) mod own_files;
 pub(crate) mod uninstall;

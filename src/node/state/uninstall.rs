@@ -2,11 +2,7 @@
 
 use std::{fs, io};
 
-use super::{
-    journal,
-    ledger::{self, Ledger},
-    lock,
-};
+use super::{journal, ledger::Ledger, lock, own_files};
 use crate::{failure::Failed, files::root::Root};
 
 /// The directories of image builds. They have no owner in the ledger, and are managed by virtue of
@@ -24,7 +20,7 @@ pub(crate) fn remove_helper_if_unused(root: &Root, ledger: &Ledger) -> Result<bo
     if !ledger.owners.is_empty() || !journal::all(root)?.is_empty() || has_builds(root) {
         return Ok(false);
     }
-    for path in ["/opt/etcd-node", ledger::HOME, "/etc/etcd-node"] {
+    for path in own_files::HOMES {
         let path = root.at(path);
         match fs::remove_dir_all(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -45,8 +45,10 @@ fn prometheus_notices_a_stopped_ca_and_missing_metrics() -> Outcome {
     };
     let alerts = "ALERTS{alertname!=\"EtcdDiskIsSlow\"}";
     let run_timer = || host.root_text(&["systemctl", "start", "step-renew-demo-peer.service"]);
+    let certificates = ["peer", "server", "client", "root_ca", "intermediate_ca"];
+    expect("etcd_node_certificate_expiry_timestamp_seconds", &certificates)?;
     run_timer()?;
-    expect("etcd_node_certificate_expiry_timestamp_seconds", &["peer", "server", "client"])?;
+    expect("etcd_node_disk_free_bytes < etcd_node_disk_size_bytes", &["etcd-demo-1"])?;
     expect(alerts, &[])?;
 
     host.root_text(&["systemctl", "stop", "step-ca"])?;

@@ -247,6 +247,17 @@ pub struct Retention {
     pub deletes_versions: bool,
 }
 
+impl Retention {
+    /// How many backups it keeps in the end, if one is taken at this interval. Tiers overlap, so
+    /// only the largest counts.
+    pub fn count(&self, interval_s: u64) -> u64 {
+        let Tiers { hourly, daily, weekly, monthly } = self.tiers;
+        let recent = u64::from(self.days) * 86_400 / interval_s.max(1);
+        let older = hourly.max(daily).max(weekly).max(monthly);
+        (recent + older as u64).max(self.keep_last as u64)
+    }
+}
+
 impl S3 {
     /// The default region for S3-compatible services.
     pub const DEFAULT_REGION: &str = "us-east-1";

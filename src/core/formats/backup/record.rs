@@ -19,6 +19,12 @@ pub struct Record {
     /// Problems in that run that did not prevent the backup.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The parts of that run that they concern, as the metrics name them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_parts: Vec<String>,
+    /// How many backups of the latest size fit in the local directory, including the existing ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<u64>,
     /// The number of consecutive failed runs.
     pub failures: u32,
     /// The error of the last failed run.

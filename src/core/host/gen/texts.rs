@@ -41,6 +41,7 @@ impl Sent for proto::ObserveResponse {
         self.peer_ports.make_printable();
         self.ca_backup_jobs.make_printable();
         self.progress.make_printable();
+        self.installation.make_printable();
     }
 }
 impl Sent for proto::ProgressFact {
@@ -116,6 +117,31 @@ impl Sent for proto::UnitFact {
         self.reason.make_printable();
         self.runs_as.make_printable();
         self.setup_error.make_printable();
+        self.invocation_id.make_printable();
+        self.loaded_edits.make_printable();
+        self.deleted_drop_ins.make_printable();
+    }
+}
+impl Sent for proto::LoadedEdit {
+    fn make_printable(&mut self) {
+        self.path.make_printable();
+    }
+}
+impl Sent for proto::Override {
+    fn make_printable(&mut self) {
+        self.unit.make_printable();
+        self.path.make_printable();
+        self.settings.make_printable();
+    }
+}
+impl Sent for proto::InstallationFact {
+    fn make_printable(&mut self) {
+        self.missing.make_printable();
+        self.exposed.make_printable();
+    }
+}
+impl Sent for proto::LogPosition {
+    fn make_printable(&mut self) {
     }
 }
 impl Sent for proto::CertificateFact {
@@ -149,6 +175,7 @@ impl Sent for proto::EtcdFact {
         self.disk_ms.make_printable();
         self.presented_name.make_printable();
         self.has_authentication.make_printable();
+        self.position.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {
@@ -223,6 +250,7 @@ impl Sent for proto::OwnerFact {
         self.ports.make_printable();
         self.paths.make_printable();
         self.units.make_printable();
+        self.overrides.make_printable();
     }
 }
 impl Sent for proto::JournalEntry {

@@ -438,6 +438,9 @@ pub struct ObserveResponse {
     /// Whether `all_processes` was requested.
     #[prost(bool, tag = "192")]
     pub has_all_processes: bool,
+    /// Set if owners were requested.
+    #[prost(message, optional, tag = "193")]
+    pub installation: ::core::option::Option<InstallationFact>,
 }
 /// In revisions for a replay, and otherwise in bytes.
 #[allow(clippy::all)]
@@ -705,7 +708,7 @@ pub mod file_fact {
     }
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UnitFact {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
@@ -760,6 +763,59 @@ pub struct UnitFact {
     /// units in `reasons`.
     #[prost(bool, tag = "21")]
     pub has_stale_data: bool,
+    /// Changes with each start.
+    #[prost(string, tag = "22")]
+    pub invocation_id: ::prost::alloc::string::String,
+    /// The managed files that the main process has loaded with other content than they should have.
+    #[prost(message, repeated, tag = "23")]
+    pub loaded_edits: ::prost::alloc::vec::Vec<LoadedEdit>,
+    /// Whether the main process has other arguments than a start would give it.
+    #[prost(bool, tag = "24")]
+    pub has_other_arguments: bool,
+    /// Those of `drop_ins` that no longer exist. They stay in effect until systemd is reloaded.
+    #[prost(string, repeated, tag = "25")]
+    pub deleted_drop_ins: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LoadedEdit {
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// What was loaded, if the request also asks for the content of that file.
+    #[prost(string, optional, tag = "2")]
+    pub content: ::core::option::Option<::prost::alloc::string::String>,
+}
+/// A drop-in that changes settings of a managed unit. It has no values, which may be secret.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Override {
+    #[prost(string, tag = "1")]
+    pub unit: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "3")]
+    pub settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The helper's own files.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct InstallationFact {
+    #[prost(string, repeated, tag = "1")]
+    pub missing: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// With another owner than root, or a mode that is too open or unusable.
+    #[prost(string, repeated, tag = "2")]
+    pub exposed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A revision, and the range of the raft log in which the member had it.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogPosition {
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    #[prost(uint64, tag = "2")]
+    pub first_index: u64,
+    #[prost(uint64, tag = "3")]
+    pub last_index: u64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -885,6 +941,9 @@ pub struct EtcdFact {
     pub timed_out: bool,
     #[prost(enumeration = "TlsFault", tag = "27")]
     pub tls_fault: i32,
+    /// Set for a voter with quorum.
+    #[prost(message, optional, tag = "53")]
+    pub position: ::core::option::Option<LogPosition>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -912,6 +971,12 @@ pub struct EtcdAlarm {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CaFact {
+    /// Whether the root's file has further certificates, which step-ca would trust.
+    #[prost(bool, tag = "62")]
+    pub has_extra_roots: bool,
+    /// Whether the file that lists the consumers does not exist.
+    #[prost(bool, tag = "63")]
+    pub lacks_register: bool,
     #[prost(string, tag = "1")]
     pub directory: ::prost::alloc::string::String,
     #[prost(bool, tag = "2")]
@@ -1061,9 +1126,11 @@ pub struct SpaceFact {
     /// Where it is mounted; empty if unknown. A bind mount has the device number of its source.
     #[prost(string, tag = "6")]
     pub mount_point: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "7")]
+    pub total_bytes: u64,
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OwnerFact {
     /// For example "etcd_cluster/k8s" or "etcd_step_ca/main".
     #[prost(string, tag = "1")]
@@ -1080,6 +1147,12 @@ pub struct OwnerFact {
     pub paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "6")]
     pub units: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// This and the next are set only for an owner that the request names.
+    #[prost(message, repeated, tag = "7")]
+    pub overrides: ::prost::alloc::vec::Vec<Override>,
+    /// Whether it is a backup schedule whose latest backup was a local file that no longer exists.
+    #[prost(bool, tag = "8")]
+    pub lacks_latest_backup: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

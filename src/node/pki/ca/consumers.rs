@@ -9,16 +9,13 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::configuration::Configuration;
+use super::{REGISTER, configuration::Configuration};
 use crate::{
     failure::Failed,
     files::{record, root::Root},
     proto::{Consumer, EnterConsumerRequest, ForgetConsumerRequest, Outcome, failure::Kind},
     state::lock::{self, Lock},
 };
-
-/// The register's file name in the CA's directory.
-pub(super) const REGISTER: &str = "consumers.json";
 
 const FORMAT: u32 = 1;
 

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use formats::ca::user;
+use formats::{ca::user, pem};
 use rcgen::KeyPair;
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     clock, ensure,
     failure::Failed,
-    files::{atomic, record, root::Root},
+    files::{atomic, bounded, record::root_ids, root::Root},
     pki::x509,
     proto::{InitialiseCaRequest, InitialiseCaResponse, Outcome, User, failure::Kind},
     secret::Secret,
@@ -59,6 +59,9 @@ pub(crate) fn initialise(
         let why = format!("the CA's keys have not been copied to {shown} yet");
         return Err(Failed::new(Kind::NotFound, &shown, why).hint("The next apply copies them."));
     }
+    if is_known {
+        remove_extra_roots(&place.join(ROOT))?;
+    }
     let has_new_keys = create_keys(root, &place, &step, request)?;
     create_provisioner_key(&place)?;
     // New files are accessible only to root so far.
@@ -90,6 +93,17 @@ pub(crate) fn initialise(
         root_pem,
         configuration_changed: written != Outcome::NotNeeded,
     })
+}
+
+/// step-ca trusts every certificate in this file, of which only the first is its own.
+fn remove_extra_roots(path: &Path) -> Result<(), Failed> {
+    let text = bounded::text(path).unwrap_or_default();
+    match x509::first_in_pem(&text).filter(|_| pem::blocks(&text).len() > 1) {
+        Some(own) => {
+            atomic::write(path, pem::encode(pem::CERTIFICATE, &own).as_bytes(), root_ids(), 0o444)
+        }
+        None => Ok(()),
+    }
 }
 
 /// Creates the root and the intermediate if they are missing, or replaces the intermediate on
@@ -190,5 +204,5 @@ fn create_provisioner_key(place: &Path) -> Result<(), Failed> {
             format!("generating the provisioner key failed: {error}"),
         )
     })?;
-    atomic::write(&path, Secret::new(key.serialize_pem()).expose(), record::root_ids(), 0o400)
+    atomic::write(&path, Secret::new(key.serialize_pem()).expose(), root_ids(), 0o400)
 }

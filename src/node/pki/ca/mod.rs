@@ -28,18 +28,16 @@ pub(crate) use key_pair::missing_files;
 pub(crate) use permissions::{exposed, unreadable};
 pub(crate) use previous::{fact as previous_fact, retire as retire_previous};
 pub(crate) use response::Signed;
-pub(crate) use sign::{is_standby, sign};
+pub(crate) use sign::{is_standby, sign, test_provisioner_key};
 pub(crate) use signing_key::test_signing;
 pub(crate) use transfer::{pack, parts, place, seal, test_archive};
 
-/// The root certificate. Like the paths below, it is relative to the CA's directory.
-pub(crate) const ROOT: &str = "certs/root_ca.crt";
-/// The intermediate certificate, which signs.
-pub(crate) const INTERMEDIATE: &str = "certs/intermediate_ca.crt";
+pub(crate) use formats::ca::{CONFIGURATION, INTERMEDIATE, ROOT};
+
 /// The CSR for the intermediate. Only a CA that is its own trust anchor has one.
 pub(crate) const REQUEST: &str = "certs/intermediate_ca.csr";
-/// step-ca's configuration.
-pub(crate) const CONFIGURATION: &str = "config/ca.json";
+/// The clusters and clients that use the CA.
+pub(crate) const REGISTER: &str = "consumers.json";
 /// The provisioners and names of a CA that was taken over.
 const PREVIOUS: &str = "config/previous.json";
 /// The provisioner's private key; step-ca itself never needs it.

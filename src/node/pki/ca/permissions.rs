@@ -11,7 +11,7 @@ use std::{
 
 use formats::ca::user;
 
-use super::{CONFIGURATION, INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REQUEST, ROOT};
+use super::{CONFIGURATION, INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REGISTER, REQUEST, ROOT};
 use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, record, root::Root},
@@ -22,8 +22,8 @@ use crate::{
 const DIRECTORIES: [(&str, u32); 4] =
     [("", 0o755), ("certs", 0o755), ("config", 0o755), ("secrets", 0o710)];
 
-/// Files that are written once, with their modes.
-pub(super) const FILES: [(&str, u32); 10] = [
+/// Its files, with their modes.
+pub(super) const FILES: [(&str, u32); 11] = [
     (ROOT, 0o444),
     (INTERMEDIATE, 0o444),
     (REQUEST, 0o444),
@@ -34,6 +34,7 @@ pub(super) const FILES: [(&str, u32); 10] = [
     ("secrets/root_password", 0o400),
     ("secrets/intermediate_ca_key", 0o440),
     ("secrets/intermediate_password", 0o440),
+    (REGISTER, 0o600),
 ];
 
 pub(super) const CONFIGURATION_MODE: u32 = 0o440;

@@ -39,6 +39,16 @@ const TOKEN_LIFETIME_S: i64 = 10;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Fails for a damaged key, which must not be copied to a standby. A missing one is replaced.
+pub(crate) fn test_provisioner_key(place: &Path) -> Result<(), String> {
+    if place.join(PROVISIONER_KEY).exists() && provisioner_key(place).is_err() {
+        return Err(format!(
+            "{PROVISIONER_KEY} is damaged; without a standby, delete it and apply"
+        ));
+    }
+    Ok(())
+}
+
 /// The provisioner's private key; it never leaves this host.
 pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
     let unavailable = |why: String| {

@@ -11,12 +11,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use formats::ca::Part;
+use formats::{ca::Part, pem};
 
 use super::{
-    INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, ROOT,
-    consumers::REGISTER,
-    initialise,
+    INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REGISTER, ROOT, initialise,
     permissions::{self, FILES},
     signing_key::{INTERMEDIATE_PAIR, Pair, ROOT_PAIR, signs, test_signing},
 };
@@ -64,7 +62,7 @@ pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
 
 /// The relative paths and modes of all files of a CA.
 fn all() -> impl Iterator<Item = (&'static str, u32)> {
-    FILES.iter().copied().chain([(REGISTER, 0o600)])
+    FILES.iter().copied()
 }
 
 /// Packs the CA into a tar archive. Missing files, such as an offline root key, are skipped.
@@ -109,7 +107,12 @@ pub(crate) fn place(
     let directory = &request.ca_directory;
     let opened = transit::open(&request.sealed, directory, "the CA's keys")?;
     let files = unpack(directory, &opened)?;
-    check(directory, &files, &request.root_fingerprint)?;
+    check(directory, &files, &request.root_fingerprint).map_err(|failed| {
+        failed.hint(
+            "The source is damaged. If it is another node, restore that file there from this host \
+             or from a backup. If it is a backup, choose an earlier one.",
+        )
+    })?;
     let place = root.checked_path(directory)?;
     let _lock = initialise::lock(root, directory, operator)?;
     check_same_ca(&place, directory, &files)?;
@@ -224,8 +227,10 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
 /// Fails rather than replace another CA's keys, which may be the only copy.
 fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
     let present = bounded::read(&place.join(ROOT)).ok();
-    let is_other = present
-        .is_some_and(|present| files.get(ROOT).is_none_or(|new| new.expose() != present.bytes));
+    let first = |text: &[u8]| pem::first(pem::CERTIFICATE, text);
+    let is_other = present.is_some_and(|present| {
+        files.get(ROOT).is_none_or(|new| first(new.expose()) != first(&present.bytes))
+    });
     if !is_other {
         return Ok(());
     }

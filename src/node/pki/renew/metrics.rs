@@ -1,18 +1,19 @@
-//! The metrics of all certificates on this host and of their CAs, which each run of a renewal timer
-//! rewrites.
+//! The metrics of the certificates on this host, which an apply and each renewal keep current, and
+//! the report of the renewal timers.
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, sync::Mutex};
 
 use formats::{
     member::cluster_of,
-    metrics::{CERTIFICATES_FILE, Gauges},
+    metrics::{CERTIFICATES_FILE, Gauges, REPORT_FILE},
+    mutex::held,
 };
 use futures::future::join_all;
 
 use super::{check_health, dry_run, due_ms, issuer, known_name};
 use crate::{
-    clock,
-    failure::Failed,
+    clock, disk_space,
+    ensure::is_populated,
     files::{record, root::Root},
     pki::{ca, x509},
     proto::CertificateFact,
@@ -31,32 +32,75 @@ fn renewals(root: &Root, owner: &Owner) -> Vec<(String, String)> {
     renewals.collect()
 }
 
-/// Errors are ignored: they must not fail a renewal, and an alert reports outdated metrics.
-pub(super) async fn write(root: &Root) {
+/// Errors are ignored: they must not fail a renewal or an apply, and a plan reports a missing file.
+pub(crate) fn write_certificates(root: &Root) {
+    // Concurrent calls must not overwrite a later reading with an earlier one.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = held(&TURN);
     let Ok(ledger) = Ledger::current(root) else { return };
-    let (mut gauges, mut issuers) = (Gauges::default(), BTreeSet::new());
+    let mut gauges = Gauges::default();
     for (name, owner) in &ledger.owners {
-        let renewals = renewals(root, owner);
-        let cluster = cluster_of(name);
-        let mut paths: BTreeSet<&String> = renewals.iter().map(|(path, _)| path).collect();
-        if let Some(cluster) = &cluster {
-            gauges.add(
-                ("etcd_node_report_timestamp_seconds", "When this member's host last reported."),
-                &[("cluster", cluster.as_str())],
-                clock::now_ms() / 1000,
-            );
-            // No timer renews the certificates that a takeover has kept.
-            let is_kept = |path: &&String| path.contains("-kept-") && has_extension(path, "crt");
-            paths.extend(owner.items.keys().filter(is_kept));
-        }
-        for path in paths {
-            let is_renewed = renewals.iter().any(|(renewed, _)| renewed == path);
-            let mut fact = CertificateFact { key_present: true, ..x509::fact(root, path, "") };
+        let has_timer = ledger.units(name).any(|unit| has_extension(unit, "timer"));
+        for (path, _) in renewals(root, owner) {
+            let mut fact = CertificateFact { key_present: true, ..x509::fact(root, &path, "") };
             dry_run::add_last_result(root, &mut fact);
-            add_certificate(&mut gauges, name, &fact, is_renewed);
+            add_certificate(&mut gauges, name, &fact, has_timer);
         }
-        issuers.extend(renewals.into_iter().map(|(_, issuer)| issuer));
+        for path in owner.items.keys() {
+            // No timer renews the certificates that a takeover has kept.
+            if path.contains("-kept-") && has_extension(path, "crt") {
+                add_certificate(&mut gauges, name, &x509::fact(root, path, ""), false);
+            }
+            let Some(directory) = path.strip_suffix(ca::CONFIGURATION) else { continue };
+            for file in [ca::ROOT, ca::INTERMEDIATE] {
+                let mut fact = x509::fact(root, &format!("{directory}{file}"), "");
+                fact.chain_not_after_ms = fact.not_after_ms;
+                add_certificate(&mut gauges, name, &fact, false);
+            }
+        }
     }
+    save(root, &ledger, CERTIFICATES_FILE, &gauges);
+}
+
+/// An owner may have been removed since `ledger` was read, and with the last one the helper.
+fn save(root: &Root, ledger: &Ledger, path: &str, gauges: &Gauges) {
+    let is_current = Ledger::current(root)
+        .is_ok_and(|now| ledger.owners.keys().all(|name| now.owners.contains_key(name)));
+    if is_current && !ledger.owners.is_empty() {
+        let _ = record::write_metrics(root, path, gauges);
+    }
+}
+
+/// The gauges of the members on this host.
+fn of_members(root: &Root, ledger: &Ledger) -> Gauges {
+    let mut gauges = Gauges::default();
+    for (name, owner) in &ledger.owners {
+        let Some(cluster) = cluster_of(name) else { continue };
+        let cluster = ("cluster", cluster.as_str());
+        gauges.add(
+            ("etcd_node_report_timestamp_seconds", "When this member's host last reported."),
+            &[cluster],
+            clock::now_ms() / 1000,
+        );
+        let data = owner.items.iter().filter(|(_, item)| item.kind == ItemKind::Data);
+        for (path, _) in data.filter(|(path, _)| is_populated(&root.at(path))) {
+            let (labels, place) = ([cluster, ("path", path)], root.at(path));
+            let free = ("etcd_node_disk_free_bytes", "Free space for a member's directory.");
+            gauges.add(free, &labels, disk_space::free_bytes(&place).cast_signed());
+            let size = ("etcd_node_disk_size_bytes", "Size of that file system.");
+            gauges.add(size, &labels, disk_space::total_bytes(&place).cast_signed());
+        }
+    }
+    gauges
+}
+
+/// Writes everything, at the end of a timer's run. An alert reports outdated metrics.
+pub(super) async fn write(root: &Root) {
+    write_certificates(root);
+    let Ok(ledger) = Ledger::current(root) else { return };
+    let mut gauges = of_members(root, &ledger);
+    let renewals = ledger.owners.values().flat_map(|owner| renewals(root, owner));
+    let issuers: BTreeSet<String> = renewals.map(|(_, issuer)| issuer).collect();
     for (name, url, is_up) in join_all(issuers.iter().map(|path| probe(root, path))).await.concat()
     {
         gauges.add(
@@ -65,12 +109,7 @@ pub(super) async fn write(root: &Root) {
             is_up.into(),
         );
     }
-    // An owner may have been removed during the probes.
-    if Ledger::current(root).is_ok_and(|now| now.owners.keys().eq(ledger.owners.keys()))
-        && !ledger.owners.is_empty()
-    {
-        let _ = record::write_metrics(root, CERTIFICATES_FILE, &gauges);
-    }
+    save(root, &ledger, REPORT_FILE, &gauges);
 }
 
 /// A certificate that is missing or unreadable has an expiry of 0.
@@ -109,13 +148,10 @@ async fn probe(root: &Root, path: &str) -> Vec<(String, String, bool)> {
     join_all(probes).await
 }
 
-/// Deletes the metrics when an owner is removed. The next run of another owner's timer rewrites
-/// them.
-pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
-    let path = root.at(CERTIFICATES_FILE);
-    let label = format!("owner=\"{owner}\"");
-    if root.read_text(CERTIFICATES_FILE).is_ok_and(|text| text.contains(&label)) {
-        fs::remove_file(&path).map_err(|error| Failed::io("removing", &path, &error))?;
+/// Drops the metrics of a removed owner. The next run of another owner's timer probes its CA again.
+pub(crate) fn forget(root: &Root, ledger: &Ledger) {
+    write_certificates(root);
+    if root.at(REPORT_FILE).exists() {
+        save(root, ledger, REPORT_FILE, &of_members(root, ledger));
     }
-    Ok(())
 }

@@ -22,7 +22,8 @@ use crate::{
 /// All of these exist in systemd 239, which can print timestamps only as text.
 const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,\
                           MainPID,ActiveEnterTimestamp,NeedDaemonReload,DropInPaths,NRestarts,\
-                          NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
+                          NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job,\
+                          InvocationID";
 
 /// The facts of each unit, in the requested order.
 pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
@@ -37,8 +38,11 @@ pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
     let fact = |name: &String| {
         let mut fact = parse(name, &blocks[name], clock::now_ms(), clock::monotonic_us());
         (fact.executable, fact.executable_sha256) = executable(fact.main_pid);
+        let deleted = fact.drop_ins.iter().filter(|path| !Path::new(path).exists());
+        fact.deleted_drop_ins = deleted.cloned().collect();
         if !fact.executable.is_empty() {
             fact.runs_as = runs_as(fact.main_pid);
+            fact.has_other_arguments = has_other_arguments(&fact) == Some(true);
         }
         fact
     };
@@ -110,11 +114,17 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
         next_elapse_ms,
         exec_start: block.lines().filter_map(command).collect(),
         user: text("User"),
-        runs_as: String::new(),
-        reason: String::new(),
-        setup_error: String::new(),
-        has_stale_data: false,
+        invocation_id: text("InvocationID"),
+        ..UnitFact::default()
     }
+}
+
+/// `None` if the process has exited or is being executed.
+fn has_other_arguments(fact: &UnitFact) -> Option<bool> {
+    let running = fs::read_to_string(format!("/proc/{}/cmdline", fact.main_pid)).ok()?;
+    let ((_, is), (_, expected)) =
+        (running.split_once('\0')?, fact.exec_start.first()?.split_once(' ')?);
+    Some(is.replace('\0', " ").trim_end() != expected)
 }
 
 /// The user of a process; empty if it has exited.

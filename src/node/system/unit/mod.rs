@@ -6,6 +6,7 @@ mod batch;
 mod dependents;
 mod facts;
 mod log_excerpt;
+mod overrides;
 #[cfg(test)]
 mod properties;
 mod start_failure;
@@ -31,6 +32,7 @@ use batch::Batch;
 pub(crate) use dependents::dependents;
 pub(crate) use facts::{facts, properties};
 use formats::unit_state::{ActiveState, LoadState, SubState, UnitFileState};
+pub(crate) use overrides::overrides;
 pub(crate) use stop::end_member;
 
 /// The default timeout of a job. Members have 90 s to stop.

@@ -1,0 +1,80 @@
+//! What a destination still holds, and how much more fits.
+
+use std::path::Path;
+
+use formats::backup::{Catalogue, Job};
+use store::Bucket;
+
+use super::{
+    attempt::{Part, Warning},
+    destination::{directory, store_failure},
+    job,
+};
+use crate::{
+    clock, disk_space, ensure::check_mounted, failure::Failed, files::root::Root,
+    proto::failure::Kind,
+};
+
+/// Space that local copies leave free for a member's WAL: five 64 MiB segments and the next one.
+const WAL_RESERVE_BYTES: u64 = 384 << 20;
+
+/// Whether a recorded backup still exists. A user may have emptied the store.
+pub(super) async fn has(bucket: Option<&Bucket>, job: &Job, object: &str) -> Result<bool, Failed> {
+    let Some(bucket) = bucket else { return Ok(Path::new(object).exists()) };
+    let (start, folder) = (format!("s3://{}/", bucket.name()), job.folder());
+    let found = bucket.list(object.strip_prefix(&start).unwrap_or(&folder)).await;
+    Ok(!found.map_err(store_failure)?.is_empty())
+}
+
+/// Warns if the backup of this host's last run was deleted before it expired.
+pub(super) async fn check_previous(
+    root: &Root,
+    job: &Job,
+    bucket: Option<&Bucket>,
+) -> Option<Warning> {
+    let before = job::load_record(root, &job.name);
+    let age_days = (clock::now_ms() - before.verified_ms) / 86_400_000;
+    let is_due = before.fingerprint == job.fingerprint() && age_days < job.retention.days.into();
+    (is_due && !has(bucket, job, &before.object).await.ok()?).then(|| {
+        let text = format!("The previous backup was deleted before it expired: {}.", before.object);
+        (Part::PreviousBackup, text)
+    })
+}
+
+/// The free space that a local copy of `size` bytes requires, so that a member on the same disk has
+/// room for defragmentation and its WAL.
+fn required_bytes(size: u64) -> u64 {
+    2 * size + WAL_RESERVE_BYTES
+}
+
+/// Fails if the directory's disk is not mounted, or lacks the space for a copy of `size` bytes.
+pub(super) fn check_directory(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
+    let Some(directory) = &job.directory else {
+        return Ok(());
+    };
+    check_mounted(root, directory)?;
+    let (needed, free) = (required_bytes(size), disk_space::free_bytes(&root.at(directory)));
+    if free >= needed {
+        return Ok(());
+    }
+    let message = format!(
+        "{directory} has {} MiB free, but a local copy requires {} MiB",
+        free >> 20,
+        needed >> 20
+    );
+    Err(Failed::new(Kind::DiskFull, directory, message)
+        .hint("Free up space there, or lower `retention.days`."))
+}
+
+/// How many backups like the schedule's newest fit in its directory once its older ones have
+/// expired. `None` for a CA, which is saved only when it changes.
+pub(super) fn capacity(root: &Root, job: &Job) -> Option<u64> {
+    let path = job.directory.as_ref().filter(|_| job.ca_directory.is_none())?;
+    let catalogue = Catalogue::new(directory(root, job)?.list().ok()?, None);
+    let own = catalogue.backups().iter().filter(|(name, _)| {
+        name.schedule == job.name.as_str() && name.history().id == job.history().id
+    });
+    let sizes: Vec<u64> = own.map(|(_, size)| *size).collect();
+    let usable = disk_space::free_bytes(&root.at(path)) + sizes.iter().sum::<u64>();
+    usable.saturating_sub(required_bytes(*sizes.first()?)).checked_div(sizes[0])
+}
