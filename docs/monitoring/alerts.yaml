@@ -66,6 +66,38 @@ groups:
         annotations:
           summary: 'etcd member {{ $labels.instance }} of {{ $labels.cluster }} keeps restarting'
           description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdDataIsCorrupt
+        expr: 'sum by (cluster) (increase(grpc_server_handled_total{job="etcd",grpc_code="DataLoss"}[10m]) > 0 or (grpc_server_handled_total{job="etcd",grpc_code="DataLoss"} > 0 unless grpc_server_handled_total{job="etcd",grpc_code="DataLoss"} offset 10m))'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'etcd cluster {{ $labels.cluster }} rejects requests because of its CORRUPT alarm'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdDiskIsNearlyFull
+        expr: 'etcd_node_disk_free_bytes < clamp_max(etcd_node_disk_size_bytes * 10 / 100, 2147483648)'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.path }} on {{ $labels.instance }} has only {{ $value | humanize1024 }}B free'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdBackupRetentionDoesNotFit
+        expr: 'etcd_backup_directory_capacity < etcd_backup_retention_seconds / (etcd_backup_interval_seconds > 0)'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backups of {{ $labels.cluster }} will fill their disk on {{ $labels.instance }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
+      - alert: EtcdBackupNeedsAttention
+        expr: 'etcd_backup_warning == 1 unless on (cluster, schedule) max by (cluster, schedule) (etcd_backup_interval_seconds) == 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The last backup run of {{ $labels.cluster }} on {{ $labels.instance }} has a problem: {{ $labels.part }}'
+          description: 'Run terraform-provider-etcd {{ with $labels.cluster }}doctor {{ . }}{{ else }}status{{ end }}'
       - alert: EtcdBackupIsOld
         expr: 'time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > (2 * max by (cluster, schedule) (etcd_backup_interval_seconds) or 2 * 86400 * group by (cluster, schedule) (etcd_backup_timestamp_seconds)) unless max by (cluster, schedule) (etcd_backup_interval_seconds) == 0'
         for: 10m

@@ -81,6 +81,7 @@ const CLUSTER: &[Group<'static>] = &[
             "drift",
             "change_plan",
             "id",
+            "problems",
             "generation",
             "restored_from",
             "incarnation",

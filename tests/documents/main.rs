@@ -199,6 +199,7 @@ fn every_etcd_option_is_documented() {
 #[test]
 fn alerts_and_dashboard_are_files() {
     check("monitoring/alerts.yaml", &presentation::monitoring::alerts());
+    check("guides/problems.md", &presentation::monitoring::problems());
     check("monitoring/dashboard.json", &presentation::monitoring::dashboard());
 }
 

@@ -27,5 +27,6 @@ pub mod pki;
 #[cfg(test)]
 mod properties;
 pub mod release;
+pub mod symptom;
 
 pub use formats::{digest, name, pin, quorum, revocation, system_user, text, timestamp};

@@ -1,7 +1,7 @@
 //! Status reports for tests.
 
 use planner::etcd_status::{
-    Authority, Backup, Cause, Cluster, Expiry, Fleet, Health, Member, Symptom, Timestamp,
+    Authority, Backup, Cluster, Expiry, Fleet, Health, Kind, Member, Symptom, Timestamp,
 };
 
 pub(crate) const NOW: Timestamp = Timestamp(1_790_000_000_000);
@@ -56,14 +56,19 @@ pub(crate) fn degraded(name: &str) -> Cluster {
         healthy_members: 2,
         tolerated_failures: 0,
         drift: vec![sentence.to_owned()],
-        problems: vec![Symptom::new(Health::Warning, Cause::Resource, sentence)],
+        problems: vec![problem(Health::Warning, sentence)],
         ..cluster
     }
 }
 
+/// A problem of the first kind with this severity.
+pub(crate) fn problem(health: Health, sentence: &str) -> Symptom {
+    let kind = Kind::ALL.iter().find(|kind| kind.definition().health == health);
+    Symptom::new(*kind.expect("a severity"), sentence)
+}
+
 /// Four clusters, one at each level of health, as in the screenshot of the guide.
 pub(crate) fn every_health() -> Fleet {
-    let problem = |health, sentence: &str| Symptom::new(health, Cause::Resource, sentence);
     let stopped = |cluster: &str, node: u8| {
         format!("node {node} (10.0.1.1{node}): unit etcd-{cluster}-{node}.service is stopped")
     };

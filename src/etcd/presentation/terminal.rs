@@ -3,7 +3,7 @@
 use planner::{
     etcd_cluster::names::TIMER_HELPER,
     etcd_status::{
-        Action, Cluster, Finding, Fleet, Symptom, Timestamp,
+        Action, Cluster, Diagnosis, Fleet, Symptom, Timestamp,
         units::{ago, size, until},
     },
 };
@@ -77,24 +77,30 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
 /// and `ssh` returns the command that logs in to a host.
 pub fn diagnosis(
     cluster: &str,
-    findings: &[Finding],
+    Diagnosis { problems, checks }: &Diagnosis,
     cli: &str,
     ssh: &dyn Fn(&str) -> String,
     style: Style,
 ) -> String {
-    if findings.is_empty() {
-        return format!(
-            "No problems found in cluster {cluster}. Checked members, disks, clocks, \
-             certificates, ports and backups.\n"
-        );
-    }
     let mut rows = Vec::new();
-    for Finding { problem, action } in findings {
+    for problem in problems {
         rows.push(problem_row(problem));
-        let lines = action.iter().flat_map(|action| instructions(action, cli, ssh));
+        let commands = problem.action.iter().flat_map(|action| instructions(action, cli, ssh));
+        let lines = problem.advice().into_iter().chain(commands);
         rows.extend(lines.map(|line| vec!["".into(), format!("  {line}").into()]));
     }
-    grid(&rows, style)
+    let mut lines = vec![if rows.is_empty() {
+        format!("No problems found in cluster {cluster}.")
+    } else {
+        grid(&rows, style)
+    }];
+    let checked = checks.iter().filter(|check| check.obstacle.is_none());
+    let checked: Vec<&str> = checked.map(|check| check.subject.as_str()).collect();
+    lines.extend((!checked.is_empty()).then(|| format!("Checked {}.", checked.join(", "))));
+    lines.extend(checks.iter().filter_map(|check| {
+        Some(format!("Could not check {}: {}.", check.subject, check.obstacle.as_ref()?))
+    }));
+    lines.join("\n") + "\n"
 }
 
 fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec<String> {
@@ -106,11 +112,6 @@ fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec
         Action::Resume(host) => vec![format!("{} sudo {TIMER_HELPER} resume", ssh(host))],
         Action::CheckSsh(host) => vec![format!("{} uptime", ssh(host))],
         Action::Inspect { host, command } => vec![format!("{} sudo {command}", ssh(host))],
-        Action::OpenCaPort(port) => {
-            vec![format!(
-                "check that step-ca runs, and allow this host to reach its TCP port {port}"
-            )]
-        }
     }
 }
 

@@ -194,6 +194,31 @@ tests:
         exp_samples:
           - {labels: '{alertname="EtcdHostMetricsAreMissing"}', value: 1}
           - {labels: '{alertname="EtcdRestartsOften"}', value: 1}
+  # The storage of one cluster is beyond its limits, and that of another is within them.
+  - interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="etcd", cluster="k8s", grpc_code="DataLoss"}', values: 0+1x20}
+      - {series: 'grpc_server_handled_total{job="etcd", cluster="well", grpc_code="DataLoss"}', values: 8+0x20}
+      - {series: 'etcd_node_disk_free_bytes{cluster="k8s"}', values: 9e8+0x20}
+      - {series: 'etcd_node_disk_size_bytes{cluster="k8s"}', values: 1e10+0x20}
+      - {series: 'etcd_node_disk_free_bytes{cluster="well"}', values: 9e9+0x20}
+      - {series: 'etcd_node_disk_size_bytes{cluster="well"}', values: 1e12+0x20}
+      - {series: 'etcd_backup_directory_capacity{cluster="k8s"}', values: 47+0x20}
+      - {series: 'etcd_backup_retention_seconds{cluster="k8s"}', values: 86400+0x20}
+      - {series: 'etcd_backup_interval_seconds{cluster="k8s"}', values: 1800+0x20}
+      - {series: 'etcd_backup_directory_capacity{cluster="well"}', values: 48+0x20}
+      - {series: 'etcd_backup_retention_seconds{cluster="well"}', values: 86400+0x20}
+      - {series: 'etcd_backup_interval_seconds{cluster="well"}', values: 1800+0x20}
+      - {series: 'etcd_backup_warning{cluster="k8s", part="pruning"}', values: 1+0x20}
+      - {series: 'etcd_backup_warning{cluster="well", part="pruning"}', values: 0+0x20}
+    promql_expr_test:
+      - expr: group by (alertname, cluster) (ALERTS{alertstate="firing", cluster!=""})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="EtcdDataIsCorrupt", cluster="k8s"}', value: 1}
+          - {labels: '{alertname="EtcdDiskIsNearlyFull", cluster="k8s"}', value: 1}
+          - {labels: '{alertname="EtcdBackupRetentionDoesNotFit", cluster="k8s"}', value: 1}
+          - {labels: '{alertname="EtcdBackupNeedsAttention", cluster="k8s"}', value: 1}
   # The scrape job has another name.
   - interval: 1m
     input_series:

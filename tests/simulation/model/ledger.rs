@@ -6,7 +6,7 @@ use planner::host::rendered_file::sha256;
 
 use super::{
     names,
-    world::{CallResult, File, Host, World, failed, violation},
+    world::{self, CallResult, File, Host, World, failed, violation},
 };
 
 #[derive(Clone, Debug, Default)]
@@ -48,7 +48,8 @@ impl Host {
     /// Records a file in the ledger and writes it. Returns whether it changed.
     pub(crate) fn write(&mut self, owner: &str, path: &str, file: File) -> bool {
         self.claim(owner, path);
-        self.recorded.insert(path.to_owned(), sha256(file.content.as_bytes()));
+        let hash = (file.kind != world::Kind::Directory).then(|| sha256(file.content.as_bytes()));
+        self.recorded.insert(path.to_owned(), hash.unwrap_or_default());
         let is_same = self.files.get(path).is_some_and(|there| {
             there.content == file.content
                 && there.mode == file.mode

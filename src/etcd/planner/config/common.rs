@@ -1,6 +1,6 @@
 //! The attributes that every resource on hosts has.
 
-use model::{Attr, Block, Map, Mode, Model, json::to_json};
+use model::{Attr, Block, List, Map, Mode, Model, json::to_json};
 use planning::config::{
     descriptions::{HOST_KEYS, ID},
     nodes::Nodes,
@@ -29,6 +29,11 @@ pub struct Common {
     pub forget_unreachable: Attr<bool>,
     #[tf(flatten)]
     pub reports: Reports,
+    /// The [problems](../guides/problems.md) that neither `drift` nor `status` shows, such as a
+    /// full disk, one sentence each. No apply repairs them, so test this in a `check` block, and
+    /// not in a `postcondition`.
+    #[tf(computed)]
+    pub problems: List<String>,
     /// Increases with each completed apply that reaches the hosts, which record it too. A [state
     /// that is behind them](../guides/many-clusters.md#when-a-state-is-out-of-date) cannot change
     /// or destroy the resource. After an import, it is null until the next such apply.

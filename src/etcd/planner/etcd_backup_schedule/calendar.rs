@@ -301,6 +301,15 @@ impl Calendar {
         let overnight = longest(&days).map(|days| days * DAY_MINUTES - span);
         longest(&minutes).max(overnight).map(|minutes| minutes * 60)
     }
+
+    /// The average time between two runs. `None` if they are all on one day.
+    pub(super) fn mean_gap_s(&self) -> Option<u64> {
+        let days: Vec<i64> = self.days().collect();
+        let runs = (days.len().checked_sub(1)?)
+            * self.hour.values().count()
+            * self.minute.values().count();
+        (days.last()?.abs_diff(days[0]) * 86_400).checked_div(runs as u64)
+    }
 }
 
 /// The first word, and what follows the spaces after it.

@@ -1,9 +1,12 @@
 //! The checks of a backup schedule, each with the stages at which it runs.
 
-use model::{Path, Problems};
+use model::Problems;
 
 use super::observed_paths;
-use super::{config::Config, desired::Desired, findings::record, install::time_zones, time_zone};
+use super::{
+    config::Config, desired::Desired, install::time_zones, symptoms::ineffective_retention,
+    time_zone,
+};
 use crate::{
     backup::job_file,
     config::common::Common,
@@ -12,6 +15,7 @@ use crate::{
         admission,
         check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
         on_hosts::{self, OnHosts as _},
+        symptoms,
     },
     observation::observed::Observed,
 };
@@ -24,7 +28,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 10] = [
+const CHECKS: [Check<View>; 11] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
@@ -36,8 +40,8 @@ const CHECKS: [Check<View>; 10] = [
     row(ALL_WRITES, hosts),
     row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
-    // These are not drift, because no apply can free disk space or grant a permission.
-    row(&[Stage::Read], recorded_warnings),
+    row(&[Stage::Read], symptoms::warn),
+    row(&[Stage::PlanCreation, Stage::PlanChange], new_ineffective_retention),
 ];
 
 /// Whether a change uses paths that the refresh has not observed.
@@ -63,20 +67,10 @@ fn lost_ledger(view: &View, problems: &mut Problems) {
     on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), problems);
 }
 
-fn recorded_warnings(view: &View, problems: &mut Problems) {
-    let desired = &view.desired;
-    for key in desired.nodes.keys() {
-        let record = view.observed.host(key).and_then(|host| record(desired, host));
-        // One warning: the CLI shows only the first of several with one summary.
-        let warning = record.unwrap_or_default().warnings.join(" ");
-        if !warning.is_empty() {
-            let summary = format!(
-                "Backup schedule {} needs attention on {}",
-                desired.name,
-                desired.label(key)
-            );
-            problems.warning(Path::NONE, summary, warning.replace(char::is_control, " "));
-        }
+/// The refresh reports what the state already has.
+fn new_ineffective_retention(view: &View, problems: &mut Problems) {
+    if view.before.as_ref().and_then(ineffective_retention).is_none() {
+        problems.extend(view.desired.warnings(ineffective_retention(&view.desired)));
     }
 }
 

@@ -103,6 +103,8 @@ pub struct Desired {
     pub retention: Retention,
     /// The node whose host deletes expired backups from the bucket.
     pub cleaner: Option<NodeKey>,
+    /// An attribute that is set, and has no effect for lack of such a node.
+    pub ineffective_setting: Option<String>,
     /// The node that runs restore tests, and their calendar expression.
     pub rehearsal: Option<(NodeKey, String)>,
     /// Set if deltas are saved between the snapshots.
@@ -176,6 +178,7 @@ impl Desired {
             s3,
             directory,
             retention: retention?,
+            ineffective_setting: retention::ineffective(config),
             cleaner,
             rehearsal,
             deltas,

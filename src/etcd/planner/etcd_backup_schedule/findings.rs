@@ -1,5 +1,7 @@
 //! Differences between a host and the configuration, each with the step that repairs it.
 
+use formats::metrics::schedule_file;
+
 use super::{
     desired::Desired,
     install::{files, job, rehearsal_days, timers},
@@ -8,10 +10,11 @@ use super::{
 };
 use crate::{
     backup::{
-        RECORD_FORMAT, Record,
+        DIRECTORIES, RECORD_FORMAT, Record,
         delta::{PROGRESS_FORMAT, Progress, progress_file},
         record_file, secrets_file,
     },
+    host::{managed::Managed, permissions::PUBLIC},
     lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
@@ -54,6 +57,14 @@ pub(super) fn findings(
         }
     }
     causes.extend(secrets(desired, host));
+    // Backups are encrypted, so others may list them.
+    let of_backups = desired.directory.iter().filter(|path| host.files.contains_key(*path));
+    let directories = DIRECTORIES.into_iter().chain(of_backups.map(|path| (path.as_str(), PUBLIC)));
+    let directories =
+        directories.map(|(path, mode)| Managed::of_root(path, mode).or_stricter(0o300));
+    let metrics = schedule_file(&desired.name);
+    let others = directories.chain([Managed::of_root(&metrics, 0o644).or_stricter(0)]);
+    causes.extend(others.filter_map(|path| path.drift_if_created(host)).map(Cause::Drift));
     let mut found: Vec<_> = causes
         .into_iter()
         .map(|cause| Finding { cause, step: Step::Install { node: node() } })
@@ -80,20 +91,15 @@ pub(super) fn findings(
 /// Compares the secrets on a host with the configured version.
 fn secrets(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let path = secrets_file(&desired.name);
-    let file = host.files.get(&path);
     let manifest = host
         .owner
         .as_ref()
         .and_then(|owner| serde_json::from_str::<Manifest>(&owner.manifest).ok());
-    match (desired.secrets_version, file) {
-        (Some(_), None) if host.owner.is_some() => Some(Cause::Drift(format!("{path} is missing"))),
-        (Some(_), Some(file)) if file.is_edited() => {
-            Some(Cause::Drift(format!("{path} was edited")))
-        }
-        (configured, _) => manifest
-            .is_some_and(|manifest| manifest.secrets_version != configured)
-            .then_some(Cause::Pending),
-    }
+    let is_installed = desired.secrets_version.is_some() && host.owner.is_some();
+    let drift = Managed::of_root(&path, 0o400).or_stricter(0).drift(host).filter(|_| is_installed);
+    let is_outdated =
+        manifest.is_some_and(|manifest| manifest.secrets_version != desired.secrets_version);
+    drift.map(Cause::Drift).or_else(|| is_outdated.then_some(Cause::Pending))
 }
 
 /// The host's record of its backup runs; `None` before the first.
@@ -159,11 +165,16 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause
 
 /// When the latest backup in the configured location was taken, as Unix time in milliseconds.
 pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
+    newest_record(desired, observed).map(|record| record.verified_ms)
+}
+
+/// The record that names that backup.
+pub(crate) fn newest_record(desired: &Desired, observed: &Observed) -> Option<Record> {
     let location = desired.location();
     let records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
     let here =
         records.filter(|record| record.verified_ms > 0 && record.object.starts_with(&location));
-    here.map(|record| record.verified_ms).max()
+    here.max_by_key(|record| record.verified_ms)
 }
 
 /// The host's record of its deltas, if it has saved or found one with the current settings.

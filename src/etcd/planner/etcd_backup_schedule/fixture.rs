@@ -88,9 +88,12 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
     let host = |key: &NodeKey| {
         let mut host = HostFacts::default();
         for rendered in files(desired, key) {
-            host.files.insert(rendered.path, written(&rendered.content));
+            host.files.insert(
+                rendered.path,
+                FileFact { mode: rendered.mode, ..written(&rendered.content) },
+            );
         }
-        host.files.insert(secrets_file(&desired.name), written("{}"));
+        host.files.insert(secrets_file(&desired.name), FileFact { mode: 0o400, ..written("{}") });
         host.files.extend(desired.directory.clone().map(|path| (path, written(""))));
         for timer in timers(desired, key) {
             host.units.insert(timer, running());

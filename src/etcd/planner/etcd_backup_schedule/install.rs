@@ -241,8 +241,8 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 }
 
 /// The interval by which alerts judge the age of backups. It is not among the [`files`], because
-/// earlier releases did not write it, and an upgrade must plan nothing for it.
-fn schedule_metrics(desired: &Desired) -> RenderedFile {
+/// earlier releases did not write it, and the repair of their helper adds it.
+pub(super) fn schedule_metrics(desired: &Desired) -> RenderedFile {
     let mut gauges = Gauges::default();
     let (cluster, schedule) =
         (("cluster", desired.cluster.name.as_str()), ("schedule", desired.name.as_str()));
@@ -267,7 +267,11 @@ fn schedule_metrics(desired: &Desired) -> RenderedFile {
 pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let mut paths: Vec<String> = files(desired, key).into_iter().map(|file| file.path).collect();
     paths.extend(DIRECTORIES.map(|(path, _)| path.to_owned()));
-    paths.extend([record_file(&desired.name), secrets_file(&desired.name)]);
+    paths.extend([
+        record_file(&desired.name),
+        secrets_file(&desired.name),
+        schedule_file(&desired.name),
+    ]);
     paths.extend(desired.deltas.map(|_| progress_file(&desired.name)));
     if let Some(directory) = &desired.directory {
         paths.extend(parents(directory).map(str::to_owned));

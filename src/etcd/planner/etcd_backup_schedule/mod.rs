@@ -17,6 +17,7 @@ mod resource;
 mod retention;
 mod schedule;
 mod step;
+mod symptoms;
 mod time_zone;
 
 pub use checks::View;
@@ -25,10 +26,11 @@ pub use config::{
     Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
 };
 pub use desired::{Cluster, Desired, Member, ca_subject};
+pub(crate) use findings::newest_record;
 pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
-pub(crate) use plan::drift_on;
 pub use plan::plan;
 pub use point_in_time::read_interval;
 pub use schedule::check as check_schedule;
 pub use step::{Manifest, Step};
+pub(crate) use symptoms::missing_backup;

@@ -7,7 +7,6 @@ use super::{
 };
 use crate::{
     lifecycle::{finding, on_hosts::OnHosts as _},
-    name::NodeKey,
     observation::observed::Observed,
 };
 
@@ -36,23 +35,6 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 /// The sorted differences on the observed hosts, one sentence each.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     finding::drift(desired, observed, |key, host| findings(desired, observed, key, host))
-}
-
-/// The drift on the host of one node, in its installation or else in the results of its runs.
-pub(crate) fn drift_on(
-    desired: &Desired,
-    observed: &Observed,
-    node: &NodeKey,
-    is_installation: bool,
-) -> Vec<String> {
-    finding::drift(desired, observed, |key, host| {
-        if key != node {
-            return Vec::new();
-        }
-        let mut found = findings(desired, observed, key, host);
-        found.retain(|one| matches!(one.step, Step::Install { .. }) == is_installation);
-        found
-    })
 }
 
 /// `ready`, or why backups may be missing.
@@ -349,6 +331,18 @@ mod tests {
                 take a backup on node 1
                 install the backup job and its timer on node 2
                 install the backup job and its timer on node 3
+                ready"#]],
+        );
+        let expose = |host: &mut HostFacts| {
+            host.files.get_mut("/etc/etcd-node/secrets/backup-k8s.json").expect("a file").mode =
+                0o444;
+        };
+        check(
+            |_| {},
+            expose,
+            &expect![[r#"
+                node 2 (10.0.1.12): /etc/etcd-node/secrets/backup-k8s.json has mode 0444 and owner root, expected 0400 and root
+                install the backup job and its timer on node 2
                 ready"#]],
         );
         let lose = |host: &mut HostFacts| {

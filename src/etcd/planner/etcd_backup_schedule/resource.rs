@@ -7,12 +7,14 @@ use model::Problems;
 use super::{
     checks::{View, check},
     desired::Desired,
+    install::schedule_metrics,
     plan::{announce_creation, drift, plan, status},
+    symptoms,
 };
 use crate::{
     backup::{delta::progress_file, record_file},
     config::node::Node,
-    host::rendered_file::sha256,
+    host::rendered_file::{RenderedFile, sha256},
     lifecycle::{
         check::Stage,
         finding::with_new_hosts,
@@ -20,7 +22,8 @@ use crate::{
         volatile_facts,
     },
     name::{Name, NodeKey},
-    observation::observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
+    symptom::Symptom,
 };
 
 impl OnHosts for Desired {
@@ -54,7 +57,7 @@ impl OnHosts for Desired {
     }
 
     fn settings(&self) -> Self {
-        Self { id: String::new(), record: String::new(), ..self.clone() }
+        Self { id: String::new(), record: String::new(), ineffective_setting: None, ..self.clone() }
     }
 
     fn announce_creation(&self, _: &Self::Answers) -> Vec<String> {
@@ -72,6 +75,20 @@ impl OnHosts for Desired {
 
     fn drift(&self, observed: &Observed) -> Vec<String> {
         drift(self, observed)
+    }
+
+    fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
+        Some(schedule_metrics(self)).filter(|file| {
+            !host.files.contains_key(&file.path) && !host.deleted.contains(&file.path)
+        })
+    }
+
+    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::rated_drift(self, observed)
+    }
+
+    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::find(self, observed)
     }
 
     fn status(&self, observed: &Observed) -> String {

@@ -41,6 +41,23 @@ pub(super) fn read(
     })
 }
 
+/// The first attribute that asks for deletions which no host performs. Earlier releases accepted
+/// these, so they are not errors.
+pub(super) fn ineffective(config: &Config) -> Option<String> {
+    let rules = config.retention.or_default();
+    // Each host prunes its own directory, which holds neither versions nor deltas.
+    let is_idle = |value: &Attr<i64>| !value.is_null() && config.directory.is_null();
+    let keeps_deltas = !config.point_in_time_recovery.or_default().days.is_null();
+    let settings = [
+        (Config::RETENTION, RetentionConfig::DAYS, is_idle(&rules.days)),
+        (Config::RETENTION, RetentionConfig::KEEP_LAST, is_idle(&rules.keep_last)),
+        (Config::RETENTION, RetentionConfig::DELETE_VERSIONS, rules.delete_versions.is_true()),
+        (Config::POINT_IN_TIME_RECOVERY, RetentionConfig::DAYS, keeps_deltas),
+    ];
+    let (block, name, _) = settings.into_iter().find(|(_, _, is_set)| *is_set)?;
+    (rules.node.is_null() && !config.storage.s3.is_null()).then(|| format!("{block}.{name}"))
+}
+
 fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Problems) -> Tiers {
     let mut count = |name: AttributeName, count: &Attr<i64>| {
         let count = usize::try_from(count.or_default()).ok();

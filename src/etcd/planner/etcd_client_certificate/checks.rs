@@ -2,21 +2,21 @@
 
 use model::{Problems, Severity};
 
-use super::{config::Config, desired::Desired};
+use super::{config::Config, desired::Desired, install::DIRECTORIES};
 use crate::{
     config::common::Common,
     host::paths,
     lifecycle::{
         admission,
         check::{ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
-        on_hosts,
+        on_hosts, symptoms,
     },
 };
 
 /// The input of every decision about a client certificate.
 pub type View = on_hosts::View<Desired>;
 
-pub(super) const CHECKS: [Check<View>; 10] = [
+pub(super) const CHECKS: [Check<View>; 11] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
@@ -29,6 +29,7 @@ pub(super) const CHECKS: [Check<View>; 10] = [
     row(ALL_WRITES, check_parents_writable_only_by_root),
     row(&[Stage::Read, Stage::Removal], lost_ledger),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
+    row(&[Stage::Read], symptoms::warn),
 ];
 
 /// A certificate is replaced routinely. Core restores a deposed object after an error of the apply,
@@ -134,9 +135,14 @@ fn check_user_exists(view: &View, problems: &mut Problems) {
 /// name.
 fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
     for (key, node) in &view.desired.nodes {
-        if let Some(host) = view.observed.host(key) {
+        if let Some(mut host) = view.observed.host(key).cloned() {
+            // Its own directories are drift, which the apply repairs before it writes there.
+            if host.owner.is_some() {
+                host.files
+                    .retain(|path, fact| !(fact.is_created && DIRECTORIES.contains(&&**path)));
+            }
             for (attribute, path) in view.desired.paths() {
-                paths::check_root_only(attribute, path, &node.host, host, problems);
+                paths::check_root_only(attribute, path, &node.host, &host, problems);
             }
         }
     }

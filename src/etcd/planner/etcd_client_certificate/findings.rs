@@ -6,8 +6,8 @@ use super::{
     step::{Manifest, Step},
 };
 use crate::{
-    etcd_cluster::split_sans,
-    host::rendered_file::sha256,
+    etcd_cluster::{CERTIFICATE_MODE, split_sans},
+    host::{managed::Managed, rendered_file::sha256},
     lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
     observation::facts::{CertificateFact, HostFacts},
@@ -28,11 +28,11 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
         install(cause);
     }
-    for path in [desired.issuer.root_path(), desired.issuer.file_path(), desired.ca_file.clone()] {
-        match host.files.get(&path) {
-            None => install(Cause::Drift(format!("{path} is missing"))),
-            Some(file) if file.is_edited() => install(Cause::Drift(format!("{path} was edited"))),
-            Some(_) => {}
+    let readable = if desired.user == "root" { 0 } else { 0o004 };
+    let (root, issuer) = (desired.issuer.root_path(), desired.issuer.file_path());
+    for (path, needed) in [(&root, 0), (&issuer, 0), (&desired.ca_file, readable)] {
+        if let Some(sentence) = Managed::of_root(path, 0o644).or_stricter(needed).drift(host) {
+            install(Cause::Drift(sentence));
         }
     }
     let root = host.certificates.get(&desired.ca_file);
@@ -98,6 +98,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
         || has_other_lifetime(fact, desired.lifetime_s)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
+    let managed =
+        Managed::new(path, CERTIFICATE_MODE, &desired.user, &desired.group).or_stricter(0o400);
     let what = if fact.chain.has_failed() {
         format!("{path} was not issued by CA {}", desired.issuer.name)
     } else if !fact.key_matches {
@@ -109,6 +111,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
         )
     } else if let Some(group) = group.filter(|group| **group != desired.group) {
         format!("{key} has group {group}, expected {}", desired.group)
+    } else if let Some(sentence) = host.files.get(path).and_then(|file| managed.access(file)) {
+        sentence
     } else if fact.ends_ms() <= host.now_ms {
         format!("{path} has expired, so the cluster rejects it")
     } else if fact.not_before_ms > host.now_ms {

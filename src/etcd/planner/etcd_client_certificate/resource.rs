@@ -20,8 +20,9 @@ use crate::{
         volatile_facts,
     },
     name::{Name, NodeKey},
-    observation::observed::Observed,
+    observation::{facts::Fact, observed::Observed},
     pki::renewal::unrenewable,
+    symptom::{Action, Kind, Symptom},
 };
 
 impl OnHosts for Desired {
@@ -102,6 +103,33 @@ impl OnHosts for Desired {
         }));
         sentences.sort();
         sentences
+    }
+
+    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
+        let mut found = Vec::new();
+        for (key, node) in &self.nodes {
+            let Some(host) = observed.host(key) else {
+                let text = format!("the certificate could not be checked on {}", self.label(key));
+                let action = Action::CheckSsh(node.host.clone());
+                found.push(Symptom::new(Kind::ClientUnchecked, text).action(action));
+                continue;
+            };
+            let kind = match host.certificates.get(&self.certificate_file) {
+                Some(fact) if fact.is_outside_validity(host.now_ms) => Kind::InvalidCertificate,
+                _ => Kind::Drift,
+            };
+            let mut drift =
+                self.drift(&Observed::of([(key.clone(), Fact::Known(host.clone()))].into()));
+            if drift.is_empty() && !is_valid(self, host) {
+                drift.push(format!("no valid certificate was found on {}", self.label(key)));
+            }
+            found.extend(drift.into_iter().map(|sentence| Symptom::repairable(kind, sentence)));
+        }
+        found
+    }
+
+    fn symptoms(&self, _observed: &Observed) -> Vec<Symptom> {
+        Vec::new()
     }
 
     fn status(&self, observed: &Observed) -> String {

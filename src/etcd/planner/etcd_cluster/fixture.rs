@@ -16,7 +16,6 @@ use crate::{
         names,
         phases::plan::plan,
         plan::Plan,
-        preflight::warnings::warnings,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
             defragmentation,
@@ -33,7 +32,10 @@ use crate::{
     },
     fixture::{nodes, written},
     host::rendered_file::sha256,
-    lifecycle::on_hosts::{Forecast, View},
+    lifecycle::{
+        on_hosts::{Forecast, View},
+        symptoms,
+    },
     name::NodeKey,
     observation::{
         facts::{
@@ -417,7 +419,7 @@ pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'s
 /// errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    warnings(&ClusterState::new(desired, observed), &mut problems);
+    symptoms::warn(&View::of(desired.clone(), observed.clone()), &mut problems);
     assert!(!problems.has_errors(), "{problems:?}");
     let reported = problems.0.iter();
     let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail()));

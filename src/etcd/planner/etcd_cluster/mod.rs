@@ -20,6 +20,7 @@ mod spec;
 mod state;
 mod steady;
 mod step;
+mod symptoms;
 mod takeover;
 
 pub use apply::creation::{is_abandoned, may_hold_data};
@@ -62,8 +63,8 @@ pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
-    ownership_transfer, prepared, remove_borrowed_client, spare_old_directory, tmpfiles_rule,
-    to_start, units, user, written, written_without_restart,
+    ownership_transfer, prepared, remove_borrowed_client, root_links, spare_old_directory,
+    tmpfiles_rule, to_start, tool_links, units, user, written, written_without_restart,
 };
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
@@ -103,13 +104,10 @@ pub use takeover::{
 };
 
 pub use crate::observation::observed::Observed;
-pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
 pub use planning::private_state::TooNew;
-pub(crate) use preflight::access::password_only::is_open;
 pub(crate) use render::certificate::split_sans;
-pub(crate) use state::inputs::membership::label as member_label;
+pub use state::quota::NEARLY_FULL_PERCENT;
 pub use state::status::has_lost_quorum;
-pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
-pub(crate) use takeover::warn as warn_of_kept_certificates;
+pub(crate) use state::status::raised;
 pub(crate) use takeover::{access_refusal, other_route, read_options};

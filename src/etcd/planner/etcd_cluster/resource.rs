@@ -10,6 +10,7 @@ use crate::{
         change::{Change, Desired, nodes::forces_new_cluster},
         findings::drift::drift,
         forecast::forecast,
+        names,
         phases::{members::bootstrap::announce_creation, transitions::move_nodes},
         preflight::{
             View, check,
@@ -24,14 +25,16 @@ use crate::{
             status::status,
         },
         steady::is_same,
-        takeover,
+        symptoms, takeover,
     },
+    host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::Stage,
         on_hosts::{Forecast, OnHosts, PartialUpdate},
     },
     name::{Name, NodeKey},
     observation::{facts::HostFacts, observed::Observed},
+    symptom::Symptom,
 };
 
 impl OnHosts for Desired {
@@ -144,6 +147,18 @@ impl OnHosts for Desired {
 
     fn drift(&self, observed: &Observed) -> Vec<String> {
         drift(&ClusterState::new(self, observed))
+    }
+
+    fn upgraded_file(&self, key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
+        loaded::upgraded_unit(&names::unit(&self.name, key), host)
+    }
+
+    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::rated_drift(&ClusterState::new(self, observed))
+    }
+
+    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::find(&ClusterState::new(self, observed))
     }
 
     fn status(&self, observed: &Observed) -> String {

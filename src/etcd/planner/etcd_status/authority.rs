@@ -2,25 +2,13 @@
 
 use serde::Serialize;
 
-use super::{
-    health::{Cause, Health, Symptom, sorted, worst},
-    timestamp::Timestamp,
-    units::count,
-};
+use super::timestamp::Timestamp;
 use crate::{
     etcd_step_ca::Desired,
-    lifecycle::on_hosts::OnHosts as _,
-    observation::{
-        facts::{CaFact, Fact},
-        observed::Observed,
-    },
+    lifecycle::symptoms,
+    observation::{facts::CaFact, observed::Observed},
+    symptom::{Health, Symptom, worst},
 };
-
-const DAY_MS: i64 = 24 * 3_600_000;
-
-/// How long before the root or the intermediate expires the warning starts. Distributing a new root
-/// takes weeks.
-const EXPIRY_WARNING_MS: i64 = 90 * DAY_MS;
 
 /// The status of a CA.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -51,29 +39,7 @@ impl Authority {
         let ca = host.and_then(|host| host.ca.as_ref());
         let ca = ca.filter(|ca| ca.present);
         let expires_ms = ca.map(|ca| ca.root_not_after_ms.min(ca.intermediate_not_after_ms));
-        let now_ms = host.map_or(0, |host| host.now_ms);
-        let mut problems: Vec<Symptom> = desired
-            .drift(observed)
-            .into_iter()
-            .map(|sentence| Symptom::new(Health::Warning, Cause::Resource, sentence))
-            .collect();
-        let status = desired.status(observed);
-        if status != "ready" {
-            let (health, reason) = match observed.hosts.get(&desired.active) {
-                Some(Fact::Known(_)) => (Health::Critical, String::new()),
-                Some(Fact::Unknown(reason)) => (Health::Unknown, format!(": {reason}")),
-                None => (Health::Unknown, String::new()),
-            };
-            let cause = Cause::Node(desired.active.clone());
-            problems.push(Symptom::new(health, cause, format!("{status}{reason}")));
-        }
-        if let Some(end_ms) = expires_ms.filter(|end_ms| end_ms - now_ms < EXPIRY_WARNING_MS) {
-            let days = usize::try_from((end_ms - now_ms) / DAY_MS).unwrap_or(0);
-            let sentence =
-                format!("the root or intermediate certificate expires in {}", count(days, "day"));
-            problems.push(Symptom::new(Health::Warning, Cause::Resource, sentence));
-        }
-        let problems = sorted(problems);
+        let problems = symptoms::all(desired, observed);
         Self {
             name: desired.name.to_string(),
             id: desired.id.clone(),

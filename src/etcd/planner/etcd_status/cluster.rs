@@ -6,20 +6,19 @@ use serde::Serialize;
 
 use super::{
     dependent::{Backup, Dependent},
-    health::{Health, Symptom, sorted, worst},
-    problems,
     timestamp::Timestamp,
 };
 use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
-    lifecycle::timer_helper::all_drift,
+    lifecycle::{symptoms, timer_helper::all_drift},
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
         observed::Observed,
     },
+    symptom::{Health, Symptom, sorted, worst},
 };
 
 const UNKNOWN: &str = "unknown";
@@ -120,8 +119,7 @@ impl Cluster {
             problems: Vec::new(),
             drift,
         };
-        let mut problems =
-            problems::find(&ClusterState::new(desired, observed), cluster.database_bytes);
+        let mut problems = symptoms::all(desired, observed);
         problems.extend(dependents.iter().flat_map(|dependent| dependent.problems.clone()));
         cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);
@@ -135,7 +133,7 @@ impl Cluster {
 
     /// The database size as a percentage of the quota.
     pub fn used_percent(&self) -> u64 {
-        problems::percent(self.database_bytes, self.quota_bytes)
+        self.database_bytes.saturating_mul(100) / self.quota_bytes.max(1)
     }
 }
 
@@ -187,3 +185,6 @@ fn next_expiry(desired: &Desired, observed: &Observed) -> Option<Expiry> {
     });
     hosts.min()
 }
+
+#[cfg(test)]
+mod tests;

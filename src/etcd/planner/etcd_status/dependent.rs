@@ -1,26 +1,35 @@
-//! The status of resources that belong to a cluster: backup schedules and client certificates.
+//! The status of resources that belong to a cluster: backup schedules, client certificates, and
+//! users and roles.
 
 use serde::Serialize;
 
-use super::{
-    health::{Cause, Health, Symptom},
-    timestamp::Timestamp,
-};
+use super::timestamp::Timestamp;
 use crate::{
-    config::{node::Node, shell::quote},
-    etcd_backup_schedule, etcd_client_certificate,
-    lifecycle::on_hosts::OnHosts,
-    lifecycle::timer_helper::all_drift,
-    observation::{facts::HostFacts, observed::Observed},
+    backup::BackupName,
+    etcd_backup_schedule::{self, missing_backup, newest_record},
+    etcd_client_certificate,
+    etcd_rbac::{self, Rules},
+    lifecycle::{on_hosts::OnHosts, symptoms},
+    observation::observed::Observed,
+    symptom::{Kind, Symptom},
 };
 
-/// The status of a backup schedule or a client certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Something that `doctor` has checked in this run, or could not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Check {
+    pub subject: String,
+    /// Why it was not checked.
+    pub obstacle: Option<String>,
+}
+
+/// The status of one such resource.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Dependent {
     /// Each sentence starts with the kind and name of the resource.
     pub problems: Vec<Symptom>,
     /// Set for an enabled backup schedule.
     pub backup: Option<Backup>,
+    pub check: Option<Check>,
 }
 
 /// The latest backup of a schedule.
@@ -46,26 +55,31 @@ pub struct RecoveryPoint {
 }
 
 impl Dependent {
-    /// Derives the status of a backup schedule.
-    pub fn backup_schedule(desired: &etcd_backup_schedule::Desired, observed: &Observed) -> Self {
-        let on = |node: &Node| Cause::BackupSchedule(desired.name.clone(), node.host.clone());
-        let drift = desired.nodes.iter().flat_map(|(key, node)| {
-            [(true, Cause::Resource), (false, on(node))].into_iter().flat_map(
-                |(is_installation, cause)| {
-                    let sentences =
-                        etcd_backup_schedule::drift_on(desired, observed, key, is_installation);
-                    sentences
-                        .into_iter()
-                        .map(move |text| Symptom::new(Health::Warning, cause.clone(), text))
-                },
-            )
-        });
-        let cause = match desired.nodes.iter().find(|(key, _)| observed.host(key).is_some()) {
-            Some((_, node)) => on(node),
-            None => Cause::BackupsUnknown(listing_command(desired)),
+    /// Derives the status of a backup schedule. `listing` has the paths of the latest backups in
+    /// its bucket, if that was requested after the observation.
+    pub fn backup_schedule(
+        desired: &etcd_backup_schedule::Desired,
+        observed: &Observed,
+        listing: Option<&Result<Vec<String>, String>>,
+    ) -> Self {
+        let mut problems = symptoms::all(desired, observed);
+        let obstacle = match listing {
+            Some(Ok(paths)) => {
+                problems.extend(missing_from_bucket(desired, observed, paths));
+                None
+            }
+            Some(Err(why)) => {
+                let sentence = format!("the bucket could not be listed: {why}");
+                problems.push(Symptom::new(Kind::BackupsUnknown, sentence));
+                Some("the listing failed".to_owned())
+            }
+            None if desired.s3.is_some() => Some("no host could list them".to_owned()),
+            None => unobserved(desired, observed),
         };
+        let subject = format!("backups in {}", desired.location());
         Self {
-            problems: problems(desired, observed, drift.collect(), cause),
+            problems: prefixed(desired, problems),
+            check: desired.is_enabled.then_some(Check { subject, obstacle }),
             backup: desired.is_enabled.then(|| Backup {
                 schedule: desired.name.to_string(),
                 verified_at: etcd_backup_schedule::newest(desired, observed).map(Timestamp),
@@ -80,62 +94,71 @@ impl Dependent {
         }
     }
 
-    /// Derives the status of a client certificate. Outside its validity period it is critical,
-    /// because the cluster rejects the client.
     pub fn client_certificate(
         desired: &etcd_client_certificate::Desired,
         observed: &Observed,
     ) -> Self {
-        let is_invalid = |host: &HostFacts| {
-            let certificate = host.certificates.get(&desired.certificate_file);
-            certificate.is_some_and(|certificate| certificate.is_outside_validity(host.now_ms))
-        };
-        let mut drift = Vec::new();
-        for (key, facts) in &observed.hosts {
-            let health = if facts.known().is_some_and(is_invalid) {
-                Health::Critical
-            } else {
-                Health::Warning
-            };
-            let this_host = Observed::of([(key.clone(), facts.clone())].into());
-            let sentences = all_drift(desired, &this_host).into_iter();
-            drift.extend(sentences.map(|sentence| Symptom::new(health, Cause::Resource, sentence)));
+        let subject = format!("client certificate {}", desired.name);
+        Self {
+            problems: prefixed(desired, symptoms::all(desired, observed)),
+            backup: None,
+            check: Some(Check { subject, obstacle: unobserved(desired, observed) }),
         }
-        Self { problems: problems(desired, observed, drift, Cause::Resource), backup: None }
+    }
+
+    /// `desired` is the cluster's `etcd_rbac`, which only a state has. `rules` is `None` if they
+    /// were not requested.
+    pub fn users(
+        desired: Option<&etcd_rbac::Desired>,
+        rules: Option<Result<Rules, String>>,
+    ) -> Self {
+        let obstacle = match (desired, &rules) {
+            (Some(_), Some(Ok(_))) => None,
+            (Some(_), _) => Some("no member reported them".to_owned()),
+            (None, _) => Some("no state with the cluster's etcd_rbac was given".to_owned()),
+        };
+        let problems = match (desired, rules) {
+            (Some(desired), Some(Ok(rules))) => etcd_rbac::drift(desired, &rules)
+                .into_iter()
+                .map(|sentence| Symptom::repairable(Kind::Drift, sentence).prefixed("etcd_rbac"))
+                .collect(),
+            (Some(_), Some(Err(why))) => {
+                let sentence = format!("users and roles could not be read: {why}");
+                vec![Symptom::new(Kind::AccessDenied, sentence).without_remedy()]
+            }
+            (None, Some(Ok(rules))) if !rules.is_enabled && !rules.users.is_empty() => {
+                let sentence = "authentication is disabled, so the users' roles have no effect";
+                vec![Symptom::new(Kind::UnusedUsers, sentence)]
+            }
+            _ => Vec::new(),
+        };
+        let check = Some(Check { subject: "users and roles".to_owned(), obstacle });
+        Self { problems, backup: None, check }
     }
 }
 
-fn listing_command(desired: &etcd_backup_schedule::Desired) -> Option<String> {
-    let s3 = desired.s3.as_ref()?;
-    let flags = [
-        ("bucket", s3.bucket.as_str()),
-        ("prefix", &s3.prefix),
-        ("region", &s3.region),
-        ("endpoint", s3.endpoint.as_deref().unwrap_or_default()),
-    ];
-    let flags = flags
-        .iter()
-        .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| format!("--{name} {}", quote(value)));
-    Some(format!(
-        "terraform-provider-etcd recover {} {}",
-        desired.cluster.name,
-        flags.collect::<Vec<_>>().join(" ")
-    ))
-}
-
-/// The drift explains a `status` other than `ready`, so the status is reported only when there is
-/// no drift.
-fn problems<D: OnHosts>(
-    desired: &D,
+/// A newer backup of the schedule is as good as the recorded one.
+fn missing_from_bucket(
+    desired: &etcd_backup_schedule::Desired,
     observed: &Observed,
-    mut drift: Vec<Symptom>,
-    cause: Cause,
-) -> Vec<Symptom> {
-    let status = desired.status(observed);
-    if drift.is_empty() && status != "ready" {
-        drift.push(Symptom::new(Health::Warning, cause, status));
-    }
+    paths: &[String],
+) -> Option<Symptom> {
+    let record = newest_record(desired, observed)?;
+    let is_as_recent = |path: &String| {
+        record.object.ends_with(path)
+            || BackupName::parse(path).is_some_and(|(name, _)| {
+                name.schedule == desired.name.as_str() && name.taken_s > record.verified_ms / 1000
+            })
+    };
+    (!paths.iter().any(is_as_recent)).then(|| missing_backup("the bucket", &record.object))
+}
+
+fn unobserved(desired: &impl OnHosts, observed: &Observed) -> Option<String> {
+    let key = desired.nodes().keys().find(|key| observed.host(key).is_none())?;
+    Some(format!("{} is unreachable", desired.label(key)))
+}
+
+fn prefixed<D: OnHosts>(desired: &D, problems: Vec<Symptom>) -> Vec<Symptom> {
     let subject = format!("{} {}", D::WHAT, desired.name());
-    drift.iter().map(|problem| problem.prefixed(&subject)).collect()
+    problems.into_iter().map(|problem| problem.prefixed(&subject)).collect()
 }

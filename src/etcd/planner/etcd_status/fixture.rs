@@ -11,6 +11,7 @@ use crate::{
 pub(super) fn schedule() -> Dependent {
     Dependent {
         problems: Vec::new(),
+        check: None,
         backup: Some(Backup {
             schedule: "k8s".to_owned(),
             verified_at: Some(Timestamp(NOW_MS - 25 * 60_000)),

@@ -2,12 +2,8 @@
 
 use serde::Serialize;
 
-use super::{
-    authority::Authority,
-    cluster::Cluster,
-    health::{Health, Symptom, worst},
-    timestamp::Timestamp,
-};
+use super::{authority::Authority, cluster::Cluster, timestamp::Timestamp};
+use crate::symptom::{Health, Symptom, worst};
 
 /// A complete status report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -66,9 +62,8 @@ mod tests {
     use expect_test::expect_file;
     use serde_json::Value;
 
-    use super::{Health, Symptom};
-    use crate::etcd_status::Cause;
     use crate::etcd_status::fixture::{cluster, fleet};
+    use crate::symptom::{Kind, Symptom};
 
     fn collect_keys(value: &Value, prefix: &str, keys: &mut BTreeSet<String>) {
         for element in value.as_array().into_iter().flatten() {
@@ -84,7 +79,7 @@ mod tests {
     #[test]
     fn json_keys_match_the_golden_file() {
         let mut fleet = fleet(vec![cluster(|_| {})]);
-        let problem = Symptom::new(Health::Warning, Cause::Resource, "a problem");
+        let problem = Symptom::new(Kind::Drift, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
         fleet.authorities[0].problems.push(problem.clone());
         fleet.problems.push(problem);

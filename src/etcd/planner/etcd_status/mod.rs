@@ -11,17 +11,14 @@ mod diagnosis;
 #[cfg(test)]
 mod fixture;
 mod fleet;
-mod health;
-mod problems;
 mod timestamp;
 pub mod units;
 
+pub use crate::symptom::{Action, Health, Kind, Symptom};
 pub use authority::Authority;
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
-pub use dependent::{Backup, Dependent, RecoveryPoint};
-pub use diagnosis::{Action, Finding, SLOW_FSYNC_MS, diagnose};
+pub use dependent::{Backup, Check, Dependent, RecoveryPoint};
+pub use diagnosis::{Diagnosis, SLOW_FSYNC_MS, diagnose};
 pub use fleet::Fleet;
-pub use health::{Cause, Health, Symptom};
-pub use problems::NEARLY_FULL_PERCENT;
 pub use timestamp::Timestamp;

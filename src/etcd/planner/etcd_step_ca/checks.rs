@@ -4,7 +4,7 @@ use model::{Problems, Severity};
 
 use super::{
     admission::admit, change, desired::View, machine::check_machines, origin_checks,
-    render::file as unit_file, root::other_root, takeover, warnings::warnings,
+    render::file as unit_file, root::other_root, symptoms::warnings, takeover,
 };
 use crate::{
     config::common::Common,

@@ -22,7 +22,13 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
         host.is_some_and(|host| is_known(host) && ca(desired, host).is_some())
     };
     let complete = desired.nodes.keys().filter(is_complete);
-    complete.min_by_key(|key| {
+    let of = |key| observed.host(key)?.ca.as_ref();
+    let copies: Vec<&CaFact> = complete.clone().filter_map(of).collect();
+    let has_lost_register = |own: &CaFact| {
+        own.lacks_register
+            && copies.iter().any(|other| other.parts == own.parts && !other.consumers.is_empty())
+    };
+    complete.filter(|key| !of(key).is_some_and(has_lost_register)).min_by_key(|key| {
         let signs = observed.host(key).is_some_and(signs);
         // A node that went down while active still signs when it returns, but its consumer list is
         // stale.

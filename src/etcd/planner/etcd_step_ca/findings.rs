@@ -2,7 +2,10 @@
 //! the drift and the plan are derived from this list, so every drift sentence has a step or a
 //! blocker.
 
-use formats::ca::Part;
+use formats::{
+    ca::{CONFIGURATION, INTERMEDIATE, Part, ROOT},
+    member::TIMER_HELPER,
+};
 
 use super::{
     copies, desired::Desired, names, observed::Observed, render, step::Step, sudo, takeover,
@@ -10,7 +13,8 @@ use super::{
 use crate::{
     config::duration,
     host::{
-        drop_in,
+        drop_in, loaded,
+        managed::{Managed, deleted},
         permissions::{PUBLIC, directory_drift},
     },
     lifecycle::finding::{self, Cause},
@@ -19,7 +23,7 @@ use crate::{
     pki::issuer::reserved_ca_name,
     release::{
         archive::Project,
-        binaries::{binary_fault, is_unclaimed, lost_link, other_archive},
+        binaries::{STEP_LINK, binary_fault, is_unclaimed, lost_link, other_archive},
         version,
     },
 };
@@ -80,7 +84,10 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
     // `ca.json` contains the provisioner's public key.
     let is_incomplete = files == Files::Intact
-        && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name);
+        && host
+            .ca
+            .as_ref()
+            .is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name || ca.has_extra_roots);
 
     let intermediate = intermediate(desired, key, host, files).filter(|_| !is_copy);
     let reconfigured = changed
@@ -187,6 +194,9 @@ fn configuration_fault(
             "step-ca's certificate lacks the name {}, so members on its host could impersonate it",
             reserved_ca_name(desired.name.as_str())
         )),
+        Files::Intact if ca.is_some_and(|ca| ca.has_extra_roots) => {
+            Some(format!("{directory}/{ROOT} has further certificates, which step-ca would trust"))
+        }
         Files::Intact | Files::NotCreated | Files::Lost => None,
     }
 }
@@ -333,7 +343,7 @@ fn binaries(
     found.extend(
         sentences
             .into_iter()
-            .chain([link])
+            .chain([link, deleted(STEP_LINK, host)])
             .chain(archives)
             .flatten()
             .map(|sentence| drift(sentence, install.clone())),
@@ -351,24 +361,30 @@ fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Ve
 }
 
 fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
-    let write = Step::WriteFiles { node: key.clone() };
-    let path = render::file(desired).path;
-    match host.files.get(&path) {
-        None => found.push(drift(format!("{path} is missing"), write)),
-        Some(fact) if fact.is_edited() => found.push(drift(format!("{path} was edited"), write)),
-        Some(_) if runs_as_root(desired, host) => {
-            let name = names::unit(desired.instance.as_ref());
-            found.push(drift(format!("{name} runs as root"), write));
-        }
-        Some(_)
-            if names::is_occupied(names::LINK, host)
-                && names::starts(desired.instance.as_ref(), host, names::LINK) =>
+    let (file, instance) = (render::file(desired), desired.instance.as_ref());
+    let name = names::unit(instance);
+    let sentence = Managed::rendered(&file).or_stricter(0).drift(host).or_else(|| {
+        if runs_as_root(desired, host) {
+            Some(format!("{name} runs as root"))
+        } else if names::is_occupied(names::LINK, host)
+            && names::starts(instance, host, names::LINK)
         {
-            let sentence = format!("{path} starts {}, which another tool installed", names::LINK);
-            found.push(drift(sentence, write));
+            Some(format!("{} starts {}, which another tool installed", file.path, names::LINK))
+        } else {
+            (host.timer_helper == Some(false) && loaded::upgraded_unit(&name, host).is_none())
+                .then(|| format!("{TIMER_HELPER}, which {name} runs, is missing or does not start"))
         }
-        Some(_) => {}
-    }
+    });
+    found.extend(sentence.map(|sentence| drift(sentence, Step::WriteFiles { node: key.clone() })));
+}
+
+/// Why step-ca must be restarted although its files may be intact now.
+fn loaded_edit(desired: &Desired, host: &HostFacts) -> Option<String> {
+    let instance = desired.instance.as_ref();
+    let paths = [CONFIGURATION, ROOT, INTERMEDIATE]
+        .map(|file| format!("{}/{file}", names::directory(instance)));
+    let unit = render::starting(desired, names::link(instance, host));
+    loaded::drift(&unit, &names::unit(instance), &paths, host)
 }
 
 fn unit(
@@ -406,6 +422,9 @@ fn unit(
         found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if reconfigured || is_replaced {
         found.push(pending(Step::RestartUnit { node: node() }));
+        found.push(pending(Step::AwaitHealthy { node: node() }));
+    } else if let Some(sentence) = loaded_edit(desired, host) {
+        found.push(drift(sentence, Step::RestartUnit { node: node() }));
         found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if !is_overridden && !host.ca.as_ref().is_some_and(|ca| ca.healthy) {
         found.push(drift(format!("{name} is not responding"), Step::AwaitHealthy { node: node() }));

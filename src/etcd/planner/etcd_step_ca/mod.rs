@@ -22,8 +22,8 @@ mod root;
 mod run;
 mod step;
 pub mod sudo;
+mod symptoms;
 mod takeover;
-mod warnings;
 
 pub use config::Config;
 pub use copies::backup_to_restore;

@@ -1,7 +1,7 @@
 //! The systemd unit of step-ca.
 
 use super::{desired::Desired, names};
-use crate::host::rendered_file::RenderedFile;
+use crate::host::{loaded::with_recorder, rendered_file::RenderedFile};
 
 /// Binding a lower port requires a capability.
 const FIRST_FREE_PORT: u16 = 1024;
@@ -40,7 +40,7 @@ pub fn starting(desired: &Desired, link: &str) -> RenderedFile {
         name = desired.name,
         user = names::user(&directory),
     );
-    RenderedFile::unit(&names::unit(instance), content)
+    RenderedFile::unit(&names::unit(instance), with_recorder(&content))
 }
 
 #[cfg(test)]

@@ -14,10 +14,11 @@ use super::{
     origin_checks::Answers,
     plan::{announce_standby, plan},
     root::other_root,
+    symptoms,
 };
 use crate::{
     config::node::Node,
-    host::drop_in,
+    host::{drop_in, loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::{self, Stage},
         finding,
@@ -31,6 +32,7 @@ use crate::{
     },
     pki::issuer::root_path,
     release::version,
+    symptom::Symptom,
 };
 
 impl OnHosts for Desired {
@@ -160,6 +162,18 @@ impl OnHosts for Desired {
         finding::drift(self, observed, |key, _| findings(self, observed, key))
     }
 
+    fn upgraded_file(&self, _key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
+        loaded::upgraded_unit(&names::unit(self.instance.as_ref()), host)
+    }
+
+    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::rated_drift(self, observed)
+    }
+
+    fn symptoms(&self, observed: &Observed) -> Vec<Symptom> {
+        symptoms::find(self, observed)
+    }
+
     fn status(&self, observed: &Observed) -> String {
         if let Some(Problem { summary, .. }) = other_root(self, observed) {
             return summary;
@@ -216,6 +230,7 @@ fn without_consumers(desired: &Desired, observed: &Observed) -> BTreeMap<NodeKey
             host.timer_helper = None;
             if let Some(ca) = &mut host.ca {
                 ca.consumers.clear();
+                ca.lacks_register = false;
             }
         }
     }

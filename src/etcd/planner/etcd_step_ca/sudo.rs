@@ -53,10 +53,7 @@ pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<Cause> {
             .into_iter()
             .collect();
     };
-    let opened = fact.filter(|fact| fact.mode != file.mode || fact.user != file.user);
-    let mut found = finding::of_files(host, &[], &[file], &[]);
-    found.extend(opened.map(|_| Cause::Drift(format!("{path} has the wrong owner or mode"))));
-    found
+    finding::of_files(host, &[], &[file], &[])
 }
 
 #[cfg(test)]

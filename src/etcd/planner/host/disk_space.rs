@@ -2,7 +2,10 @@
 
 use model::{Path, Problems};
 
-use crate::observation::facts::HostFacts;
+use crate::{
+    observation::facts::HostFacts,
+    symptom::{Kind, Symptom},
+};
 
 /// Where binaries are installed, and the bytes needed for two etcd versions, step-ca and step.
 pub const BINARIES: (&str, u64) = ("/opt", 300 << 20);
@@ -15,27 +18,33 @@ pub const DATA: (&str, u64) = ("/var/lib/etcd", 200 << 20);
 /// etcd allocates the next segment of its write-ahead log at this size, and exits if that fails.
 const WAL_SEGMENT_BYTES: u64 = 64_000_000;
 
-/// Warns about the observed file systems that are too full for a member to run.
-pub(crate) fn warn_if_full(what: &str, name: &str, host: &HostFacts, problems: &mut Problems) {
-    let full = host
-        .space
-        .iter()
-        .filter(|(_, space)| space.free_bytes < WAL_SEGMENT_BYTES && !space.read_only);
-    let full: Vec<String> =
-        full.map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20)).collect();
-    if !full.is_empty() {
-        problems
-            .warning(
-                Path::NONE,
-                format!("{what}: a disk of {name} is full"),
-                format!(
-                    "Free space: {}. A member exits when it cannot write, and an apply cannot \
-                     repair that.",
-                    full.join(", ")
-                ),
-            )
-            .hint("Delete other files or enlarge the disk, then apply.");
+/// A disk is nearly full if less than this is free, and less than [`LOW_SPACE_PERCENT`].
+pub const LOW_SPACE_BYTES: u64 = 2 << 30;
+pub const LOW_SPACE_PERCENT: u64 = 10;
+
+/// The observed file systems that are too full for a member to run, and those with its `data` that
+/// soon may be.
+pub(crate) fn symptom(name: &str, host: &HostFacts, data: &[&str]) -> Option<Symptom> {
+    let has_data = |path: &str| data.contains(&path);
+    let symptom = |state, cause| {
+        Symptom::new(Kind::DiskFull, format!("a disk of {name} is {state}")).detail(format!(
+            "{cause}. A member exits when it cannot write, and an apply cannot repair that."
+        ))
+    };
+    let (read_only, mut low): (Vec<_>, Vec<_>) =
+        host.space.iter().partition(|(_, space)| space.read_only);
+    if let Some((path, _)) = read_only.iter().find(|(path, _)| has_data(path)) {
+        let hint = "Check `dmesg` for I/O errors, and repair or replace the disk.";
+        return Some(symptom("read-only", format!("It holds {path}")).hint(hint));
     }
+    low.retain(|(path, space)| {
+        let reserve = LOW_SPACE_BYTES.min(space.total_bytes / 100 * LOW_SPACE_PERCENT);
+        space.free_bytes < WAL_SEGMENT_BYTES || (has_data(path) && space.free_bytes < reserve)
+    });
+    let least = low.iter().map(|(_, space)| space.free_bytes).min()?;
+    let free = low.iter().map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20));
+    let state = if least < WAL_SEGMENT_BYTES { "full" } else { "nearly full" };
+    Some(symptom(state, format!("Free space: {}", free.collect::<Vec<_>>().join(", "))))
 }
 
 /// Collects the problems of the observed file systems.
@@ -116,9 +125,22 @@ mod tests {
             space: [("/opt", 1 << 30), ("/data", 2 << 20)].map(space).into(),
             ..HostFacts::default()
         };
-        let mut problems = Problems::default();
-        warn_if_full("Cluster k8s", "db1", &host, &mut problems);
-        assert_eq!(problems.0[0].summary, "Cluster k8s: a disk of db1 is full");
-        assert!(problems.0[0].detail().starts_with("Free space: 2 MiB in /data. "));
+        let full = symptom("db1", &host, &[]).expect("a problem");
+        assert_eq!(full.sentence, "a disk of db1 is full");
+        assert!(full.advice()[0].starts_with("Free space: 2 MiB in /data. "));
+    }
+
+    #[test]
+    fn a_data_disk_is_reported_before_it_is_full() {
+        let state = |free_mib: u64, total_gib: u64, read_only| {
+            let (free_bytes, total_bytes) = (free_mib << 20, total_gib << 30);
+            let space = SpaceFact { free_bytes, total_bytes, read_only, ..SpaceFact::default() };
+            let host =
+                HostFacts { space: [("/data".to_owned(), space)].into(), ..HostFacts::default() };
+            symptom("db1", &host, &["/data"]).map(|symptom| symptom.sentence)
+        };
+        assert_eq!(state(900, 10, false).as_deref(), Some("a disk of db1 is nearly full"));
+        assert_eq!(state(9000, 10, true).as_deref(), Some("a disk of db1 is read-only"));
+        assert_eq!([state(900, 2, false), state(9000, 1000, false)], [None, None]);
     }
 }

@@ -1,10 +1,14 @@
 //! systemd drop-ins that an operator adds to the provider's units. They are never removed and are
-//! not drift. A drop-in that changes what a unit starts causes a warning, because no apply can
-//! correct it.
+//! not drift. One that overrides a setting of the unit is a problem, because no apply can correct
+//! it.
 
-use model::Problem;
+use std::{collections::BTreeMap, fmt::Write as _};
 
-use crate::observation::facts::{FileFact, UnitFact};
+use crate::{
+    host::rendered_file::unit_path,
+    observation::facts::{FileFact, HostFacts, Override, UnitFact},
+    symptom::{Kind, Symptom},
+};
 
 /// Drop-in directories that apply to all units of a type. Distributions use them.
 const FOR_ALL: [&str; 2] = ["service.d", "timer.d"];
@@ -42,30 +46,40 @@ pub(crate) fn because(unit: Option<&UnitFact>) -> String {
     format!(" ({} {verb} its unit)", drop_ins.join(" and "))
 }
 
-/// The warning about an overridden unit.
-pub(crate) fn warning(
-    what: &str,
-    name: &str,
-    host: &str,
-    unit: &UnitFact,
-    drop_ins: &[&str],
-) -> Problem {
-    let user = match unit.user.as_str() {
-        "" => String::new(),
-        user => format!(" as {user}"),
+/// One problem for each of the resource's units that a drop-in overrides. `name` is the host's.
+pub(crate) fn symptoms(name: &str, host: &HostFacts) -> Vec<Symptom> {
+    let mut causes = BTreeMap::<&String, String>::new();
+    for Override { unit, path, settings } in &host.overrides {
+        let _ = write!(causes.entry(unit).or_default(), "{path} changes {}. ", settings.join(", "));
+    }
+    // What systemd has loaded also shows the effect of drop-ins for all units.
+    for (unit, fact) in &host.units {
+        if let Some(drop_ins) = overriding(fact, host.files.get(&unit_path(unit))) {
+            let (paths, command) = (drop_ins.join(" and "), fact.exec_start.join("; "));
+            let user = if fact.user.is_empty() { "root" } else { &fact.user };
+            let cause = format!("Because of {paths}, the unit starts `{command}` as {user}. ");
+            causes.insert(unit, cause);
+        }
+    }
+    let symptom = |(unit, cause)| {
+        Symptom::new(Kind::DropIn, format!("a drop-in overrides {unit} on {name}"))
+            .detail(format!(
+                "{cause}The provider does not manage drop-ins, so no apply will remove it."
+            ))
+            .hint(format!(
+                "Remove it on {name}, then run `systemctl daemon-reload` and `systemctl restart \
+                 {unit}`."
+            ))
     };
-    Problem::warning(
-        format!("{what}: a drop-in overrides {name} on {host}"),
-        format!(
-            "Because of {}, the unit starts `{}`{user}. The provider does not manage drop-ins, so \
-             no apply will remove it.",
-            drop_ins.join(" and "),
-            unit.exec_start.join("; "),
-        ),
-    )
-    .with_hint(format!(
-        "Remove it on {host}, then run `systemctl daemon-reload` and `systemctl restart {name}`."
-    ))
+    let deleted = host.units.values().flat_map(|fact| {
+        own(fact).into_iter().filter(|path| fact.deleted_drop_ins.iter().any(|gone| gone == path))
+    });
+    let deleted = deleted.map(|path| {
+        Symptom::new(Kind::DropIn, format!("systemd on {name} still applies {path}"))
+            .detail("The drop-in was deleted, and systemd has not been reloaded since.")
+            .hint(format!("Run `systemctl daemon-reload` on {name}."))
+    });
+    causes.into_iter().map(symptom).chain(deleted).collect()
 }
 
 #[cfg(test)]

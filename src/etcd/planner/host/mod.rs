@@ -5,6 +5,8 @@ pub mod disk_space;
 pub(crate) mod drop_in;
 pub(crate) mod firewall;
 pub mod item;
+pub(crate) mod loaded;
+pub(crate) mod managed;
 pub(crate) mod paths;
 pub(crate) mod permissions;
 pub mod rendered_file;

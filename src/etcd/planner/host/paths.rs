@@ -76,7 +76,10 @@ pub(crate) fn check_root_only(
                 "Any user with write access to it could replace {path}. Choose a path whose \
                  parent directories only root can write to. Nothing was changed."
             ),
-        );
+        ).hint(format!(
+            "If no other user needs to write there, run `chown root {directory}` and `chmod go-w \
+             {directory}`."
+        ));
     }
 }
 

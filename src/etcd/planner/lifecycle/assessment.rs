@@ -173,7 +173,7 @@ impl<D: OnHosts> Update<D> {
         let (mut steps, mut consent) = (forecast.steps, forecast.consent);
         let place = if view.leaves_first() { 0 } else { steps.len() };
         steps.splice(place..place, departures(view));
-        steps.splice(0..0, timer_helper::step(&view.observed));
+        steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
 
         let what = titled::<D>(view.desired.name().as_str());
         let are_steps_open = !self.machines.pending.is_empty();

@@ -6,7 +6,10 @@ use std::ops::RangeInclusive;
 use model::Problems;
 
 use crate::{
-    config::node::NodeConfig, lifecycle::on_hosts::OnHosts, observation::observed::Observed,
+    config::node::NodeConfig,
+    lifecycle::on_hosts::OnHosts,
+    observation::observed::Observed,
+    symptom::{Kind, Symptom},
 };
 
 /// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute
@@ -20,26 +23,28 @@ pub fn warn<D: OnHosts>(
     observed: &Observed,
     period_ms: &RangeInclusive<i64>,
 ) -> Problems {
-    let mut problems = Problems::default();
-    for key in desired.nodes().keys() {
-        let host = observed.host(key).filter(|host| host.now_ms != 0);
-        let Some(skew) = host.and_then(|host| skew(host.now_ms, period_ms)) else {
-            continue;
-        };
-        problems
-            .warning(
-                NodeConfig::path(key.as_str(), NodeConfig::HOST),
-                format!("The clock of {} is {skew} this machine's", desired.label(key)),
-                "A host that is more than a minute behind its CA rejects new certificates as not \
-                 valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
-                 clock that is 15 minutes off.",
-            )
-            .hint(
-                "Run `timedatectl` on that host and check the time on this machine. Synchronize \
-                 the clock that is wrong, for example with chrony.",
-            );
-    }
-    problems
+    desired.warnings(symptoms(desired, observed, period_ms))
+}
+
+pub(super) fn symptoms<D: OnHosts>(
+    desired: &D,
+    observed: &Observed,
+    period_ms: &RangeInclusive<i64>,
+) -> Vec<Symptom> {
+    let of_node = |key| {
+        let host = observed.host(key).filter(|host| host.now_ms != 0)?;
+        let (node, skew) = (desired.label(key), skew(host.now_ms, period_ms)?);
+        let text = format!("clock of {node} is {skew} this machine's");
+        // Without the resource's name, so that Core folds the warnings about one host.
+        let symptom =
+            Symptom::new(Kind::ClockSkew, format!("the {text}")).summary(format!("The {text}"));
+        Some(symptom.at(NodeConfig::path(key.as_str(), NodeConfig::HOST)).detail(
+            "A host that is more than a minute behind its CA rejects new certificates as not \
+             valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
+             clock that is 15 minutes off.",
+        ))
+    };
+    desired.nodes().keys().filter_map(of_node).collect()
 }
 
 fn skew(now_ms: i64, period_ms: &RangeInclusive<i64>) -> Option<String> {

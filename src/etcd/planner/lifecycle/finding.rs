@@ -3,6 +3,7 @@
 
 use crate::{
     host::{
+        managed::Managed,
         permissions::{PUBLIC, directory_drift},
         rendered_file::{RenderedFile, sha256},
     },
@@ -109,14 +110,10 @@ pub(crate) fn of_files(
         ));
     }
     for file in files {
-        match host.files.get(&file.path) {
-            None => found.push(Cause::Drift(format!("{} is missing", file.path))),
-            Some(fact) if fact.sha256 == sha256(file.content.as_bytes()) => {}
-            Some(fact) if fact.is_edited() => {
-                found.push(Cause::Drift(format!("{} was edited", file.path)));
-            }
-            Some(_) => found.push(Cause::Pending),
-        }
+        // Only root reads them.
+        let drift = Managed::rendered(file).or_stricter(0).drift(host).map(Cause::Drift);
+        let is_outdated = || host.files[&file.path].sha256 != sha256(file.content.as_bytes());
+        found.extend(drift.or_else(|| is_outdated().then_some(Cause::Pending)));
     }
     for unit in units {
         let fact = host.units.get(unit);

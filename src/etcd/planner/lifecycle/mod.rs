@@ -12,5 +12,6 @@ pub mod meaning;
 pub mod on_hosts;
 pub mod state_age;
 pub(crate) mod step;
+pub mod symptoms;
 pub mod timer_helper;
 pub(crate) mod volatile_facts;

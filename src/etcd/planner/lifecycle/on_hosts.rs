@@ -11,6 +11,7 @@ use crate::{
     backup::{RESTORE, RestoreConfig},
     config::node::{NODES, Node, NodeConfig},
     consent::Consent,
+    host::rendered_file::RenderedFile,
     lifecycle::{
         check::Stage,
         creation::{forgotten, unfinished, warn_about_resumption},
@@ -22,6 +23,7 @@ use crate::{
         observed::Observed,
     },
     pki::renewal::TIMER_HELPER,
+    symptom::Symptom,
 };
 
 /// The desired state of a resource on hosts, and the decisions that are derived from it.
@@ -135,6 +137,23 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// The sorted differences on the observed hosts, one sentence each.
     fn drift(&self, observed: &Observed) -> Vec<String>;
+
+    /// What an earlier release did not write on this host, and the repair of its helper does.
+    fn upgraded_file(&self, _key: &NodeKey, _host: &HostFacts) -> Option<RenderedFile> {
+        None
+    }
+
+    /// The drift as problems, and whatever `status` reports that no drift explains.
+    fn rated_drift(&self, observed: &Observed) -> Vec<Symptom>;
+
+    /// The other problems on the observed hosts.
+    fn symptoms(&self, observed: &Observed) -> Vec<Symptom>;
+
+    /// The plan's view of some of its problems.
+    fn warnings(&self, symptoms: impl IntoIterator<Item = Symptom>) -> Problems {
+        let subject = titled::<Self>(self.name().as_str());
+        Problems(symptoms.into_iter().filter_map(|symptom| symptom.warning(&subject)).collect())
+    }
 
     /// `ready`, or what is wrong.
     fn status(&self, observed: &Observed) -> String;

@@ -1,42 +1,97 @@
-//! The repair of the helper that timers run, which an upgrade of the provider leaves in place.
+//! The repair of the helper that timers run, which an upgrade of the provider leaves in place, and
+//! of its own files. It restarts nothing.
 
 use semver::Version;
 
 use crate::{
+    host::{
+        item::Item,
+        rendered_file::{RenderedFile, sha256},
+    },
     lifecycle::on_hosts::{OnHosts, View},
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::{
+        facts::{Fact, HostFacts, Installation},
+        observed::Observed,
+    },
 };
 
 /// Raise it only for a safety repair that the changelog names. Every resource then plans one step.
 const OLDEST_SAFE_VERSION: Version = Version::new(0, 6, 0);
 
-/// The nodes whose timers run a helper that lacks a safety repair, each with its version. An
-/// unreachable host is repaired when it is back.
-pub fn outdated(observed: &Observed) -> Vec<(&NodeKey, Version)> {
-    let version = |key| {
-        let host = observed.host(key).filter(|host| host.owner.is_some())?;
-        Some((key, Version::parse(&host.other_timer_helper).ok()?))
-    };
-    let versions = observed.hosts.keys().filter_map(version);
-    versions.filter(|(_, version)| *version < OLDEST_SAFE_VERSION).collect()
+/// The repair on one host.
+pub struct Repair {
+    pub node: NodeKey,
+    /// Drift sentences, without the node.
+    reasons: Vec<String>,
+    file: Option<RenderedFile>,
+}
+
+impl Repair {
+    /// An unreachable host is repaired when it is back.
+    pub fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Self> {
+        let on =
+            |key| Self::on(desired, key, observed.host(key).filter(|host| host.owner.is_some())?);
+        observed.hosts.keys().filter_map(on).collect()
+    }
+
+    fn on<D: OnHosts>(desired: &D, key: &NodeKey, host: &HostFacts) -> Option<Self> {
+        let file = host.installation.as_ref().and_then(|_| desired.upgraded_file(key, host));
+        let mut reasons = Vec::new();
+        if let Ok(version) = Version::parse(&host.other_timer_helper)
+            && version < OLDEST_SAFE_VERSION
+        {
+            reasons.push(format!("timers run etcd-node {version}, which lacks safety repairs"));
+        } else if let Some(Installation { missing, exposed }) = &host.installation {
+            reasons.extend(missing.iter().map(|path| format!("{path} is missing or damaged")));
+            reasons
+                .extend(exposed.iter().map(|path| format!("{path} has the wrong owner or mode")));
+            reasons.extend(file.iter().map(|file| format!("{} is out of date", file.path)));
+        }
+        (!reasons.is_empty()).then(|| Self { node: key.clone(), reasons, file })
+    }
+
+    pub fn items(&self) -> Vec<Item> {
+        let reload = self.file.iter().filter(|file| file.unit).map(|_| Item::Reload);
+        [Item::TimerHelper]
+            .into_iter()
+            .chain(self.file.clone().map(Item::File))
+            .chain(reload)
+            .collect()
+    }
+
+    /// Updates the facts once it is done.
+    pub fn note(self, observed: &mut Observed) {
+        let Some(Fact::Known(host)) = observed.hosts.get_mut(&self.node) else { return };
+        host.other_timer_helper.clear();
+        host.timer_helper = Some(true);
+        host.installation = host.installation.take().map(|_| Installation::default());
+        if let Some(file) = self.file {
+            let fact = host.files.entry(file.path).or_default();
+            fact.sha256 = sha256(file.content.as_bytes());
+            fact.recorded_sha256.clone_from(&fact.sha256);
+            (fact.mode, fact.user, fact.group) = (file.mode, file.user.into(), file.group.into());
+            fact.content = file.unit.then_some(file.content);
+        }
+    }
 }
 
 /// The resource's own drift, and that of its helpers.
 pub fn all_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    let mut drift = desired.drift(observed);
-    drift.extend(outdated(observed).into_iter().map(|(key, version)| {
-        format!(
-            "{}: timers run etcd-node {version}, which lacks safety repairs",
-            desired.label(key)
-        )
-    }));
-    drift
+    [desired.drift(observed), drift(desired, observed)].concat()
+}
+
+pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
+    let sentences = |Repair { node, reasons, .. }| {
+        reasons.into_iter().map(move |reason| format!("{}: {reason}", desired.label(&node)))
+    };
+    Repair::all(desired, observed).into_iter().flat_map(sentences).collect()
 }
 
 /// The announced step. It comes before all others.
-pub(crate) fn step(observed: &Observed) -> Option<String> {
-    let keys: Vec<&str> = outdated(observed).into_iter().map(|(key, _)| key.as_str()).collect();
+pub(crate) fn step<D: OnHosts>(desired: &D, observed: &Observed) -> Option<String> {
+    let repairs = Repair::all(desired, observed);
+    let keys: Vec<&str> = repairs.iter().map(|repair| repair.node.as_str()).collect();
     let noun = if keys.len() == 1 { "node" } else { "nodes" };
     (!keys.is_empty()).then(|| {
         format!("update etcd-node for the timers on {noun} {}; nothing restarts", keys.join(", "))
@@ -47,18 +102,9 @@ pub(crate) fn step(observed: &Observed) -> Option<String> {
 /// else, so it neither waits for an unreachable host nor needs a secret.
 pub fn is_only_step<D: OnHosts>(view: &View<D>) -> bool {
     let planned = || View { observed: view.known.clone(), ..view.clone() };
-    !outdated(&view.known).is_empty()
+    !Repair::all(&view.desired, &view.known).is_empty()
         && view.desired.drift(&view.known).is_empty()
         && D::forecast(&planned()).steps.is_empty()
-}
-
-/// Records that the timers of all observed hosts run this helper.
-pub fn note_repair(observed: &mut Observed) {
-    for fact in observed.hosts.values_mut() {
-        if let Fact::Known(host) = fact {
-            host.other_timer_helper.clear();
-        }
-    }
 }
 
 #[cfg(test)]
@@ -94,10 +140,32 @@ mod tests {
     }
 
     #[test]
+    fn an_earlier_unit_gets_the_recorder_even_if_another_resource_has_updated_the_helper() {
+        let (path, current) = ("/etc/systemd/system/etcd-k8s-2.service", upgraded(|_| {}));
+        let mut view = upgraded(|facts| {
+            let host = host_mut(facts, "2");
+            host.installation = Some(Installation::default());
+            let text =
+                host.files.get_mut(path).and_then(|file| file.content.as_mut()).expect("a unit");
+            *text =
+                text.split_inclusive('\n').filter(|line| !line.contains("record-start")).collect();
+        });
+        assert!(is_only_step(&view));
+        for repair in Repair::all(&view.desired, &view.known) {
+            repair.note(&mut view.observed);
+        }
+        assert_eq!(step(&view.desired, &view.observed), None);
+        let unit = |mut facts| host_mut(&mut facts, "2").files[path].content.clone();
+        assert_eq!(unit(view.observed), unit(current.observed));
+    }
+
+    #[test]
     fn an_unreachable_host_does_not_delay_the_repair_of_the_others() {
         let view = upgraded(|facts| lose(facts, "3"));
         assert!(is_only_step(&view));
-        assert!(step(&view.observed).is_some_and(|step| step.contains("on node 1;")));
+        assert!(
+            step(&view.desired, &view.observed).is_some_and(|step| step.contains("on node 1;"))
+        );
         assert!(!is_only_step(&upgraded(|facts| stop(facts, "3"))));
     }
 }

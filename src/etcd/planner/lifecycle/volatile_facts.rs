@@ -83,4 +83,6 @@ fn forget_run(service: &mut UnitFact) {
     service.active_since_ms = 0;
     service.executable_sha256.clear();
     service.runs_as.clear();
+    service.loaded_edits.clear();
+    service.has_other_arguments = false;
 }

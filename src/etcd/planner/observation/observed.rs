@@ -1,6 +1,9 @@
 //! The observed state of a resource's hosts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use formats::revocation;
 use planning::private_state::{self, TooNew};
@@ -30,6 +33,9 @@ pub struct Observed {
     /// others.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<u64>,
+    /// The controller's time from before to after the observation, if it was noted.
+    #[serde(skip)]
+    pub period_ms: Option<RangeInclusive<i64>>,
 }
 
 /// What a plan passes to its apply.
@@ -54,7 +60,12 @@ impl Planned {
 impl Observed {
     /// A fresh observation.
     pub fn of(hosts: BTreeMap<NodeKey, Fact<HostFacts>>) -> Self {
-        Self { hosts, machines: BTreeMap::new(), revoked: BTreeSet::new() }
+        Self { hosts, ..Self::default() }
+    }
+
+    /// The same, with the period against which the hosts' clocks are checked.
+    pub fn during(hosts: Facts, period_ms: RangeInclusive<i64>) -> Self {
+        Self { period_ms: Some(period_ms), ..Self::of(hosts) }
     }
 
     /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during

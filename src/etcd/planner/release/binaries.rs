@@ -11,6 +11,9 @@ use crate::{
     },
 };
 
+/// Where operators find the step CLI.
+pub const STEP_LINK: &str = "/opt/bin/step";
+
 /// A directory that exists on every host and that this version observes. Facts from older versions
 /// lack it.
 const OBSERVED_DIRECTORY: &str = "/opt";

@@ -1,6 +1,6 @@
 //! Upstream releases: supported versions, archives, checksums and installed binaries.
 
 pub mod archive;
-pub(crate) mod binaries;
+pub mod binaries;
 pub mod checksums;
 pub mod version;

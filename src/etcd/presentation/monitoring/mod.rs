@@ -5,9 +5,11 @@
 
 mod alerts;
 mod dashboard;
+mod problems;
 
 pub use alerts::alerts;
 pub use dashboard::dashboard;
+pub use problems::problems;
 
 /// The 99th percentile of the WAL fsync latency, in seconds.
 const FSYNC_P99: &str = "histogram_quantile(0.99, sum by (cluster, instance, le) \

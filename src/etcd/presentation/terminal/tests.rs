@@ -1,12 +1,8 @@
 use expect_test::expect;
-use planner::etcd_status::{Cause, Health};
+use planner::etcd_status::{Check, Health};
 
 use super::*;
-use crate::fixture::{NOW, degraded, fleet, healthy};
-
-fn problem(health: Health, sentence: &str) -> Symptom {
-    Symptom::new(health, Cause::Resource, sentence)
-}
+use crate::fixture::{NOW, degraded, fleet, healthy, problem};
 
 #[test]
 fn summary_lists_problems_below_the_tables_by_severity() {
@@ -90,10 +86,14 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
         (Health::Warning, "a unit is stopped", Some(Action::PlanAndApply)),
         (Health::Warning, "a host is down", Some(Action::CheckSsh("10.0.1.13".to_owned()))),
         (Health::Warning, "a disk is slow", Some(inspect)),
-        (Health::Warning, "renewal fails", Some(Action::OpenCaPort(9000))),
-        (Health::Warning, "no backups", None),
+        (Health::Warning, "a file was edited", None),
     ]
-    .map(|(health, sentence, action)| Finding { problem: problem(health, sentence), action });
+    .map(|(health, sentence, action)| {
+        action.into_iter().fold(problem(health, sentence), Symptom::action)
+    });
+    let checks = [("members", None), ("backups", Some("the listing failed".to_owned()))]
+        .map(|(subject, obstacle)| Check { subject: subject.to_owned(), obstacle });
+    let findings = Diagnosis { problems: findings.into(), checks: checks.into() };
     expect![[r#"
         critical  quorum is lost
                     https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#quorum-is-lost
@@ -104,9 +104,14 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
                     ssh ops@10.0.1.13 uptime
         warning   a disk is slow
                     ssh ops@10.0.1.11 sudo iostat -x 5 2
-        warning   renewal fails
-                    check that step-ca runs, and allow this host to reach its TCP port 9000
-        warning   no backups
+        warning   a file was edited
+                    Review a plan, and apply it.
+
+        Checked members.
+        Could not check backups: the listing failed.
     "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", &ssh, Style::Plain));
-    assert!(diagnosis("k8s", &[], "tofu", &ssh, Style::Plain).starts_with("No problems found"));
+    assert!(
+        diagnosis("k8s", &Diagnosis::default(), "tofu", &ssh, Style::Plain)
+            .starts_with("No problems found")
+    );
 }

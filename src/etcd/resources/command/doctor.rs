@@ -1,6 +1,6 @@
 //! The `doctor` command: diagnoses one cluster.
 
-use planner::config::shell::quote;
+use planner::{config::shell::quote, symptom::worst};
 use presentation::terminal;
 use tf_plugin::Cli;
 
@@ -17,7 +17,7 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
     let scope = scope(&arguments.sources)?;
     let access = host_access(&arguments.login)?;
     let survey = tokio::runtime::Runtime::new()?.block_on(async {
-        let survey = Survey::run(&access, &scope, Depth::Diagnosis).await;
+        let survey = Survey::run(&access, &scope, Depth::Diagnosis(name)).await;
         access.pool.close().await;
         survey
     });
@@ -34,10 +34,9 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
             _ => format!("ssh {}", quote(host)),
         }
     };
-    let worst = findings.iter().map(|finding| finding.problem.health).max();
     Ok(Output {
         text: terminal::diagnosis(name, &findings, Cli::current().command(), &ssh, style()),
-        exit_code: worst.unwrap_or_default().exit_code(),
+        exit_code: worst(&findings.problems).exit_code(),
     })
 }
 

@@ -48,11 +48,11 @@ pub(super) enum Error {
 }
 
 pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
-    let scope = scope(&arguments.sources)?;
+    let mut known = scope(&arguments.sources)?;
     let access = host_access(&arguments.login)?;
     tokio::runtime::Runtime::new()?.block_on(async {
         let output = loop {
-            let survey = Survey::run(&access, &scope, Depth::Status).await;
+            let survey = Survey::run(&access, &known, Depth::Status).await;
             let fleet = select(survey.fleet(), &arguments.clusters)?;
             let text = render(arguments, &fleet)?;
             if !arguments.watch {
@@ -64,6 +64,12 @@ pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
                 break Output::default();
             }
             tokio::time::sleep(WATCH_INTERVAL).await;
+            if arguments.sources.states.iter().any(|path| path == "-") {
+                known.is_stale = true;
+            } else {
+                // An apply may be writing the file.
+                known = scope(&arguments.sources).unwrap_or(known);
+            }
         };
         access.pool.close().await;
         Ok(output)
@@ -96,7 +102,9 @@ pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
     for path in paths {
         for (path, text) in read_states(&path)? {
             let resources = resources_in_state(planner::text::decode(text).as_bytes());
-            scope.resources.extend(resources.map_err(|source| Error::State { path, source })?);
+            let found = resources.map_err(|source| Error::State { path, source })?;
+            scope.resources.extend(found.resources);
+            scope.users.extend(found.users);
         }
     }
     Ok(scope)

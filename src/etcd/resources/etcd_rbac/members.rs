@@ -145,6 +145,10 @@ impl Members {
 }
 
 fn observed(response: ReadRbacResponse) -> Observed {
+    Observed { cluster_version: response.cluster_version.clone(), rules: rules(response) }
+}
+
+pub(crate) fn rules(response: ReadRbacResponse) -> Rules {
     let permission = |permission: EtcdPermission| Permission {
         access: match permission.access() {
             etcd_permission::Access::Read => Access::Read,
@@ -166,7 +170,7 @@ fn observed(response: ReadRbacResponse) -> Observed {
             .map(|role| (role.name, role.permissions.into_iter().map(permission).collect()))
             .collect(),
     };
-    Observed { rules: rules.without_root(), cluster_version: response.cluster_version }
+    rules.without_root()
 }
 
 /// The request for a step, without its member and password.

@@ -23,6 +23,7 @@ use runtime::{
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 use tokio::time::timeout;
 
+pub(crate) use self::members::rules;
 use self::{
     apply::Run,
     baseline::{Baseline, store},

@@ -1,4 +1,4 @@
-//! Sends read-only `Observe` calls to hosts, without taking locks.
+//! Sends read-only calls to hosts, without taking locks.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -8,16 +8,17 @@ use std::{
 
 use futures::future::join_all;
 use host::{
-    Patience, Pool, SshTarget,
+    Client, Patience, Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
     rpc,
 };
 use model::Problem;
 use planner::{
     config::node::NodeConfig,
-    etcd_status::{Cause, Health, Symptom},
+    etcd_status::{Kind, Symptom},
 };
 use runtime::diagnostics::chain;
+use tonic::{Response, Status};
 
 use crate::context::Context;
 
@@ -61,7 +62,7 @@ impl HostAccess {
         let problem = |node: &NodeConfig| {
             let reason = self.reachable_target(node, results).err()?;
             let sentence = format!("{} is unreachable: {reason}", node.host);
-            Some(Symptom::new(Health::Unknown, Cause::HostsUnreachable, sentence))
+            Some(Symptom::new(Kind::HostsUnreachable, sentence))
         };
         hosts.iter().filter_map(problem).collect()
     }
@@ -95,10 +96,35 @@ impl HostAccess {
     }
 
     pub(crate) async fn observe(&self, target: &SshTarget, request: ObserveRequest) -> HostResult {
+        self.call(target, "Observe", rpc!(observe, request)).await
+    }
+
+    /// Makes a call on one node after another until it succeeds. `None` if there is no node.
+    pub(super) async fn call_any<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        name: &'static str,
+        calls: Vec<(&NodeConfig, impl FnOnce(Client) -> F)>,
+    ) -> Option<Result<T, String>> {
+        let mut result = None;
+        for (node, call) in calls {
+            let Ok(target) = (self.route)(node) else { continue };
+            if result.insert(self.call(&target, name, call).await).is_ok() {
+                break;
+            }
+        }
+        result
+    }
+
+    async fn call<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        target: &SshTarget,
+        name: &'static str,
+        call: impl FnOnce(Client) -> F,
+    ) -> Result<T, String> {
         let call = async {
             let node = self.pool.reach(target, self.patience).await;
             let node = node.map_err(|error| connection_failure(&error, self.login_hint))?;
-            let response = node.call_within(self.timeout, "Observe", rpc!(observe, request));
+            let response = node.call_within(self.timeout, name, call);
             response.await.map_err(|error| error.to_string())
         };
         let result = tokio::time::timeout(self.timeout, call).await;

@@ -107,6 +107,7 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
             }),
             owners: matching(&large.owners, |fact| request.owners.contains(&fact.owner)),
             issuers: matching(&response.issuers, |fact| request.issuers.contains(&fact.path)),
+            space: matching(&response.space, |fact| request.space.contains(&fact.path)),
             etcd: etcd.by_ref().take(part.request.etcd.len()).collect(),
             cas: cas.by_ref().take(part.request.cas.len()).collect(),
             ..response

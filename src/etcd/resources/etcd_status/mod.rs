@@ -4,12 +4,13 @@
 mod access;
 mod batch;
 mod data_source;
+mod dependent;
 mod resource;
 mod state_file;
 mod survey;
 
 pub(crate) use access::HostAccess;
 pub(crate) use data_source::EtcdStatus;
-pub(crate) use resource::{Depth, Desired};
+pub(crate) use resource::{Depth, Desired, Scope};
 pub(crate) use state_file::{Error as StateError, resources_in_state};
-pub(crate) use survey::{Scope, Survey};
+pub(crate) use survey::Survey;

@@ -6,12 +6,9 @@ use host::proto::ObserveRequest;
 use model::{Model as _, Problems, Value};
 use planner::{
     config::node::NodeConfig,
-    etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
-    etcd_status::Dependent,
-    etcd_step_ca,
+    etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
     lifecycle::{check::Stage, on_hosts::OnHosts},
-    name::NodeKey,
-    observation::observed::Observed,
+    name::{Name, NodeKey},
     release::checksums::Archives,
 };
 
@@ -22,11 +19,31 @@ use crate::{
 
 /// How many facts are collected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub(crate) enum Depth<'a> {
     /// The facts that a refresh collects.
     Status,
-    /// Also the facts that `doctor` needs.
-    Diagnosis,
+    /// Also the facts that `doctor` needs, for the clusters with this name.
+    Diagnosis(&'a str),
+}
+
+impl Depth<'_> {
+    pub(super) fn diagnoses(self, cluster: &Name) -> bool {
+        self == Depth::Diagnosis(cluster.as_str())
+    }
+}
+
+/// What to observe.
+#[derive(Default)]
+pub(crate) struct Scope {
+    /// Resources from state files.
+    pub(crate) resources: Vec<Resource>,
+    /// Their users and roles, by the cluster's ID.
+    pub(crate) users: BTreeMap<String, etcd_rbac::Desired>,
+    /// Hosts whose managed resources are all included.
+    pub(crate) hosts: Vec<NodeConfig>,
+    /// Whether an apply may have changed the resources since their states were read. The hosts'
+    /// records of their settings then take precedence.
+    pub(crate) is_stale: bool,
 }
 
 #[derive(Clone)]
@@ -89,24 +106,18 @@ impl Resource {
         }
     }
 
-    pub(super) fn request(&self, key: &NodeKey, depth: Depth) -> ObserveRequest {
+    pub(super) fn request(&self, key: &NodeKey, depth: Depth<'_>) -> ObserveRequest {
         match &self.desired {
-            Desired::Cluster(desired) if depth == Depth::Diagnosis => {
+            Desired::Cluster(desired) if depth.diagnoses(&desired.name) => {
                 diagnosis_request(desired, key)
             }
-            Desired::Cluster(desired) => EtcdCluster::request(desired, key, Stage::Read),
+            Desired::Cluster(desired) => ObserveRequest {
+                issuers: vec![desired.issuer.file_path()],
+                ..EtcdCluster::request(desired, key, Stage::Read)
+            },
             Desired::Authority(desired) => EtcdStepCa::request(desired, key, Stage::Read),
             Desired::Schedule(desired) => EtcdBackupSchedule::request(desired, key, Stage::Read),
             Desired::Client(desired) => EtcdClientCertificate::request(desired, key, Stage::Read),
-        }
-    }
-
-    /// The status of a backup schedule or a client certificate.
-    pub(super) fn dependent(&self, observed: &Observed) -> Option<Dependent> {
-        match &self.desired {
-            Desired::Cluster(_) | Desired::Authority(_) => None,
-            Desired::Schedule(desired) => Some(Dependent::backup_schedule(desired, observed)),
-            Desired::Client(desired) => Some(Dependent::client_certificate(desired, observed)),
         }
     }
 }

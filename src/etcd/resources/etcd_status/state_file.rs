@@ -1,9 +1,10 @@
 //! Reads this provider's resources from a state file.
 
-use model::json;
+use model::{Model as _, Problems, json};
+use planner::etcd_rbac;
 use serde::Deserialize;
 
-use super::resource::Resource;
+use super::resource::{Resource, Scope};
 use crate::recorded::schema;
 
 /// The state format version of both OpenTofu and Terraform.
@@ -51,8 +52,8 @@ struct Instance {
     deposed: Option<String>,
 }
 
-/// Returns the clusters, CAs, backup schedules and client certificates in a state.
-pub(crate) fn resources_in_state(text: &[u8]) -> Result<Vec<Resource>, Error> {
+/// Returns the clusters, CAs, backup schedules, client certificates and users in a state.
+pub(crate) fn resources_in_state(text: &[u8]) -> Result<Scope, Error> {
     let state: State =
         serde_json::from_slice(text).map_err(|error| Error::NotState(Some(error)))?;
     if state.encrypted_data.is_some() {
@@ -61,23 +62,35 @@ pub(crate) fn resources_in_state(text: &[u8]) -> Result<Vec<Resource>, Error> {
     if state.version != VERSION {
         return Err(Error::NotState(None));
     }
-    let mut resources = Vec::new();
+    let mut scope = Scope::default();
     for resource in state.resources.iter().filter(|one| one.mode == "managed") {
-        let Some(schema) = schema(&resource.kind) else {
-            continue;
-        };
-        let instances = resource.instances.iter();
-        for instance in instances.filter(|one| one.deposed.is_none()) {
-            let values = json::from_json(&instance.attributes, &schema.block.ty()).ok();
-            let parsed = values.and_then(|values| Resource::read(&resource.kind, &values));
-            let mut parsed = parsed.ok_or_else(|| Error::InvalidResource {
-                address: format!("{}.{}", resource.kind, resource.name),
-            })?;
-            crate::config::ssh::apply_stored_host_keys(&instance.attributes, &mut parsed.nodes);
-            resources.push(parsed);
+        let invalid =
+            || Error::InvalidResource { address: format!("{}.{}", resource.kind, resource.name) };
+        for Instance { attributes, .. } in
+            resource.instances.iter().filter(|one| one.deposed.is_none())
+        {
+            if resource.kind == "etcd_rbac" {
+                scope.users.extend([users(attributes).ok_or_else(invalid)?]);
+            } else if let Some(schema) = schema(&resource.kind) {
+                let values =
+                    json::from_json(attributes, &schema.block.ty()).map_err(|_| invalid())?;
+                let mut parsed = Resource::read(&resource.kind, &values).ok_or_else(invalid)?;
+                crate::config::ssh::apply_stored_host_keys(attributes, &mut parsed.nodes);
+                scope.resources.push(parsed);
+            }
         }
     }
-    Ok(resources)
+    Ok(scope)
+}
+
+/// An `etcd_rbac`, with the ID of its cluster.
+fn users(attributes: &serde_json::Value) -> Option<(String, etcd_rbac::Desired)> {
+    let values = json::from_json(attributes, &etcd_rbac::Config::block().ty()).ok()?;
+    let config = etcd_rbac::Config::of(&values);
+    Some((
+        config.cluster_id().or_default(),
+        etcd_rbac::Desired::read(&config, &mut Problems::new())?,
+    ))
 }
 
 #[cfg(test)]
@@ -89,7 +102,7 @@ mod tests {
     #[test]
     fn rejects_encrypted_states_and_other_files() {
         let outcome = |text: &str| match resources_in_state(text.as_bytes()) {
-            Ok(resources) => resources.len().to_string(),
+            Ok(found) => found.resources.len().to_string(),
             Err(error) => error.to_string(),
         };
         assert_eq!(outcome(r#"{"version":4,"resources":[]}"#), "0");
@@ -117,10 +130,13 @@ mod tests {
             resources_in_state(state.to_string().as_bytes())
         };
         let found = state(resource("etcd_step_ca", &ca)).expect("a state");
-        assert_eq!(found[0].identity(), ("etcd_step_ca/main".to_owned(), "0123".to_owned()));
-        assert_eq!(found[0].nodes["1"].host, "10.0.1.10");
+        assert_eq!(
+            found.resources[0].identity(),
+            ("etcd_step_ca/main".to_owned(), "0123".to_owned())
+        );
+        assert_eq!(found.resources[0].nodes["1"].host, "10.0.1.10");
         let others = state(resource("aws_instance", &ca)).expect("a state");
-        assert!(others.is_empty());
+        assert!(others.resources.is_empty());
         let broken = state(resource("etcd_step_ca", &json!({"name": "main"})));
         let message = broken.err().map(|error| error.to_string());
         assert!(message.is_some_and(|message| message.starts_with("etcd_step_ca.main")));

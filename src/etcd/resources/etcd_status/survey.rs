@@ -9,9 +9,8 @@ use host::{
     proto::{ObserveRequest, OwnerFact},
 };
 use planner::{
-    config::node::NodeConfig,
     etcd_status::{
-        Authority, Cause, Cluster, Dependent, Finding, Fleet, Health, Symptom, Timestamp, diagnose,
+        Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, Timestamp, diagnose,
     },
     name::NodeKey,
     observation::{
@@ -23,25 +22,19 @@ use planner::{
 use super::{
     access::{HostAccess, HostResults},
     batch::{self, Part},
-    resource::{Depth, Desired, Resource},
+    dependent,
+    resource::{Depth, Desired, Resource, Scope},
 };
 use crate::{clock::now_ms, recorded::Recorded, remote::facts};
 
 /// The number of recent operations that `status --watch` shows.
 const RECENT_OPERATIONS: u32 = 8;
 
-/// What to observe.
-#[derive(Default)]
-pub(crate) struct Scope {
-    /// Resources from state files.
-    pub(crate) resources: Vec<Resource>,
-    /// Hosts whose managed resources are all included.
-    pub(crate) hosts: Vec<NodeConfig>,
-}
-
 /// The result of observing a [`Scope`].
 pub(crate) struct Survey {
     resources: Vec<(Resource, Observed)>,
+    /// Each with the ID of its cluster.
+    dependents: Vec<(String, Dependent)>,
     unreachable_hosts: Vec<Symptom>,
     /// The latest lines of the hosts' operation logs, oldest first.
     pub(crate) recent_operations: Vec<String>,
@@ -49,7 +42,7 @@ pub(crate) struct Survey {
 
 impl Survey {
     /// Observes all hosts concurrently.
-    pub(crate) async fn run(access: &HostAccess, scope: &Scope, depth: Depth) -> Self {
+    pub(crate) async fn run(access: &HostAccess, scope: &Scope, depth: Depth<'_>) -> Self {
         let nodes = scope.resources.iter().flat_map(|resource| resource.nodes.values());
         let request = ObserveRequest {
             whole_ledger: true,
@@ -58,10 +51,19 @@ impl Survey {
         };
         let ledgers = access.observe_all(nodes.chain(&scope.hosts), &request).await;
         let mut resources = scope.resources.clone();
+        if scope.is_stale {
+            for resource in &mut resources {
+                follow_record(resource, &ledgers);
+            }
+        }
         resources.extend(additional_resources(scope, &ledgers));
         let observed = observe(access, &resources, &ledgers, depth).await;
+        let resources: Vec<_> = resources.into_iter().zip(observed).collect();
+        let dependents: Vec<_> =
+            resources.iter().map(|one| dependent_of(access, scope, one, depth)).collect();
         Self {
-            resources: resources.into_iter().zip(observed).collect(),
+            dependents: join_all(dependents).await.into_iter().flatten().collect(),
+            resources,
             unreachable_hosts: access.unreachable(&scope.hosts, &ledgers),
             recent_operations: recent_operations(&ledgers),
         }
@@ -81,25 +83,20 @@ impl Survey {
         }
         let mut problems = self.unreachable_hosts.clone();
         // Dependents whose cluster is out of scope have no row to appear in.
-        for (resource, observed) in &self.resources {
-            if clusters.iter().all(|cluster| resource.cluster_id() != Some(&cluster.id)) {
-                let dependent = resource.dependent(observed).into_iter();
-                problems.extend(dependent.flat_map(|dependent| dependent.problems));
+        for (id, dependent) in &self.dependents {
+            if clusters.iter().all(|cluster| cluster.id != *id) {
+                problems.extend(dependent.problems.clone());
             }
         }
         // Wiped hosts or the wrong directory must not pass a health check.
         if self.resources.is_empty() && problems.is_empty() {
-            problems.push(Symptom::new(
-                Health::Unknown,
-                Cause::Resource,
-                "no cluster or CA was found",
-            ));
+            problems.push(Symptom::new(Kind::NothingFound, "no cluster or CA was found"));
         }
         Fleet::new(Timestamp(now_ms()), clusters, authorities, problems)
     }
 
     /// The findings of all clusters with this name, or `None` if there is no such cluster.
-    pub(crate) fn diagnose(&self, name: &str) -> Option<Vec<Finding>> {
+    pub(crate) fn diagnose(&self, name: &str) -> Option<Diagnosis> {
         let mut all = None;
         for (resource, observed) in &self.resources {
             if let Desired::Cluster(desired) = &resource.desired
@@ -112,8 +109,10 @@ impl Survey {
                     _ => None,
                 });
                 let dependents = self.dependents(&desired.id);
-                let findings = diagnose(desired, observed, &dependents, ca.as_ref());
-                all.get_or_insert_with(Vec::new).extend(findings);
+                let found = diagnose(desired, observed, &dependents, ca.as_ref());
+                let all = all.get_or_insert_with(Diagnosis::default);
+                all.problems.extend(found.problems);
+                all.checks.extend(found.checks);
             }
         }
         all
@@ -130,11 +129,46 @@ impl Survey {
     }
 
     fn dependents(&self, cluster_id: &str) -> Vec<Dependent> {
-        self.resources
-            .iter()
-            .filter(|(resource, _)| resource.cluster_id() == Some(cluster_id))
-            .filter_map(|(resource, observed)| resource.dependent(observed))
-            .collect()
+        let own = self.dependents.iter().filter(|(id, _)| id == cluster_id);
+        own.map(|(_, dependent)| dependent.clone()).collect()
+    }
+}
+
+/// What a resource adds to the status of a cluster, with that cluster's ID.
+async fn dependent_of(
+    access: &HostAccess,
+    scope: &Scope,
+    found: &(Resource, Observed),
+    depth: Depth<'_>,
+) -> Option<(String, Dependent)> {
+    let (resource, observed) = found;
+    let id = resource.cluster_id()?;
+    let dependent = match &resource.desired {
+        Desired::Authority(_) => return None,
+        Desired::Client(desired) => Dependent::client_certificate(desired, observed),
+        Desired::Schedule(desired) => dependent::schedule(access, found, desired, depth).await,
+        Desired::Cluster(desired) => {
+            dependent::users(access, found, desired, scope.users.get(id)).await?
+        }
+    };
+    Some((id.to_owned(), dependent))
+}
+
+/// Takes a resource's settings from its hosts, once they all record the same ones.
+fn follow_record(resource: &mut Resource, ledgers: &HostResults) {
+    let (name, id) = resource.identity();
+    let owners = ledgers.values().flatten().flat_map(|host| &host.owners);
+    let mut records =
+        owners.filter(|one| one.owner == name && one.id == id).filter_map(Recorded::read);
+    let agreed = records.next().filter(|first| records.all(|other| other.values == first.values));
+    if let Some(mut recorded) = agreed.and_then(|one| Resource::read(&one.kind, &one.values)) {
+        // Only the state has the SSH settings and the host keys.
+        for node in recorded.nodes.values_mut() {
+            if let Some(known) = resource.nodes.values().find(|known| known.host == node.host) {
+                node.clone_from(known);
+            }
+        }
+        *resource = recorded;
     }
 }
 
@@ -172,7 +206,7 @@ async fn observe(
     access: &HostAccess,
     resources: &[Resource],
     ledgers: &HostResults,
-    depth: Depth,
+    depth: Depth<'_>,
 ) -> Vec<Observed> {
     let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
     let mut parts: HashMap<SshTarget, Vec<Part>> = HashMap::new();
@@ -203,6 +237,7 @@ async fn observe(
             }
         }
     }
+    let started_ms = now_ms();
     let calls = parts.into_iter().map(|(target, parts)| async move {
         let result = access.observe(&target, batch::merge(&parts)).await;
         batch::split(parts, result)
@@ -215,7 +250,7 @@ async fn observe(
         };
         facts[part.resource].insert(part.key, fact);
     }
-    facts.into_iter().map(Observed::of).collect()
+    facts.into_iter().map(|facts| Observed::during(facts, started_ms..=now_ms())).collect()
 }
 
 fn recent_operations(ledgers: &HostResults) -> Vec<String> {

@@ -2,10 +2,11 @@
 
 use host::proto::{CaQuery, CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
-    etcd_step_ca::{self as planner_ca, Desired, Import},
+    etcd_step_ca as planner_ca,
+    etcd_step_ca::{Desired, Import},
     host::disk_space,
     pki::issuer::root_path,
-    release::version,
+    release::{binaries::STEP_LINK, version},
 };
 
 /// Requests every fact that the drift, the plan and the status depend on.
@@ -19,6 +20,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         file(format!("/opt/step/{}/step", version::STEP), false),
         file(planner_ca::LINK.to_owned(), false),
         file(planner_ca::SPARE_LINK.to_owned(), false),
+        file(STEP_LINK.to_owned(), false),
         file(planner_ca::unit_file(desired).path, true),
         file(root_path(&desired.name), false),
         file(planner_ca::sudo::path(&desired.name), false),

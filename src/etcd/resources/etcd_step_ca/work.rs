@@ -246,7 +246,7 @@ impl CaWork<'_> {
     async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let mut request = self.request(None);
         let unit = planner_ca::unit_file_starting(self.desired, self.link(key));
-        request.items = requests::items(vec![Item::File(unit), Item::Reload]);
+        request.items = requests::items(vec![Item::TimerHelper, Item::File(unit), Item::Reload]);
         ensure(self.hosts, key, request).await
     }
 

@@ -33,6 +33,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts, View, titled},
+        symptoms,
         timer_helper::all_drift,
     },
     name::NodeKey,
@@ -322,6 +323,8 @@ fn record<K: Kind>(state: &mut K::Config, desired: &K::Desired, observed: &Obser
     K::set_observed(state, desired, observed, by);
     let (drift, status) = (all_drift(desired, observed), desired.status(observed));
     report(&mut state.common_mut().reports, &drift, &status);
+    let problems = symptoms::attribute(desired, observed);
+    state.common_mut().problems = problems.iter().map(|sentence| host::shown(sentence)).collect();
 }
 
 /// The state after a run.

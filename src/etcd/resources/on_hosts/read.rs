@@ -5,7 +5,6 @@ use planner::{
     config::timeouts::Operation,
     lifecycle::{
         check::Stage,
-        clock,
         on_hosts::{OnHosts, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -45,8 +44,7 @@ pub(super) async fn read<K: Kind>(
     let what = titled::<K::Desired>(desired.name().as_str());
     let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
     let before = Observed::stored(&current.private);
-    let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
-    diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
+    let view = View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));
     let problems = K::Desired::check(Stage::Read, &view);
     let is_refused = problems.has_errors();
     diagnostics.extend(problems);

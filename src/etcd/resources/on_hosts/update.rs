@@ -157,11 +157,11 @@ async fn try_update<K: Kind>(
     if problems.has_errors() {
         return Err(problems);
     }
-    timer_helper::repair(&target, &mut view.observed)
-        .await
-        .map_err(|error| error.problem(format!("{what} could not start")))?;
+    let repaired = timer_helper::repair(&target, &mut view.observed).await;
+    let repaired = repaired.map_err(|error| error.problem("etcd-node could not be updated"));
     if age.missed().is_none() && is_unchanged(&change.prior, &change.planned) && is_only_step(&view)
     {
+        repaired?;
         generation::record::<K>(&target, desired.id(), change, &view.observed, age.next()).await;
         let ran =
             RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
@@ -171,6 +171,10 @@ async fn try_update<K: Kind>(
     let leaves_first = view.leaves_first();
     let mut diagnostics =
         if leaves_first { leave::<K>(&context, change, desired).await } else { Problems::new() };
+    // Neither does a failed repair of the helper, which stays drift.
+    if let Err(failure) = repaired {
+        diagnostics.push(failure).severity = Severity::Warning;
+    }
     let lost = before.as_ref().map(|before| desired.lost(before, &view.observed));
     let lost = lost.unwrap_or_default();
     let mut lockable = view.observed.hosts.clone();

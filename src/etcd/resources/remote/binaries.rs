@@ -7,6 +7,7 @@ use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link, Recompres
 use planner::{
     name::NodeKey,
     release::{
+        binaries::STEP_LINK,
         checksums::{Archives, ExpectedChecksum},
         version,
     },
@@ -74,7 +75,7 @@ impl Installation<'_> {
                 let (directory, _) = self.unit_link.rsplit_once('/').unwrap_or_default();
                 vec![link(format!("{directory}/{name}"), true)]
             }
-            (Project::Step, _) => vec![link(format!("/opt/bin/{name}"), true)],
+            (Project::Step, _) => vec![link(STEP_LINK.to_owned(), true)],
         }
     }
 }

@@ -8,14 +8,15 @@ use std::{
 
 use formats::{
     alarm::Alarm,
+    divergence::Position,
     pem,
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
     AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact, FileFact,
-    FileKind, Firewall, HostFacts, JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict,
-    PortFact, PreviousCa, Process, SpaceFact, TlsFault, UnitFact,
+    FileKind, Firewall, HostFacts, Installation, JournalFact, MemberFact, MemberHealth, Override,
+    OwnerFact, PortConflict, PortFact, PreviousCa, Process, SpaceFact, TlsFault, UnitFact,
 };
 use planner::observation::generation::Generation;
 pub(crate) use planner::observation::observed::Facts;
@@ -38,6 +39,9 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
     let generation = response.files.pop_if(|file| file.path == Generation::path(owner));
     let dials = dials(&response);
     let host = response.host.unwrap_or_default();
+    let absent = response.files.iter().filter(|file| file.kind() == Kind::Absent);
+    let deleted = absent.filter(|file| !file.owner.is_empty()).map(|file| file.path.clone());
+    let entry = response.owners.into_iter().find(|fact| fact.owner == owner);
     let users = || response.users.iter().filter(|user| user.present);
     HostFacts {
         architecture: host.architecture,
@@ -53,12 +57,14 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         ca_firewalls: BTreeMap::new(),
         unresolved: response.unresolved,
         loopback_names: host.loopback_names.into_iter().collect(),
+        deleted: deleted.collect(),
         files: response.files.into_iter().filter_map(file).collect(),
         units: response
             .units
             .into_iter()
             .map(unit)
-            .filter(|(_, unit)| unit.load_state != LoadState::NotFound)
+            // A unit keeps running after its file was deleted.
+            .filter(|(_, unit)| unit.load_state != LoadState::NotFound || unit.is_up())
             .collect(),
         certificates: response.certificates.into_iter().map(certificate).collect(),
         healthy_remote_voters: remote_readers(&response.etcd, MemberHealth::Healthy),
@@ -68,11 +74,12 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         etcd_in_rotation: None,
         ca: response.cas.into_iter().next().map(ca),
         ports: response.ports.into_iter().filter_map(port).collect(),
-        owner: response
-            .owners
-            .into_iter()
-            .find(|fact| fact.owner == owner)
-            .map(|fact| OwnerFact { id: fact.id, manifest: fact.manifest }),
+        overrides: entry.iter().flat_map(|fact| &fact.overrides).cloned().map(drop_in).collect(),
+        lacks_latest_backup: entry.as_ref().is_some_and(|fact| fact.lacks_latest_backup),
+        installation: response
+            .installation
+            .map(|fact| Installation { missing: fact.missing, exposed: fact.exposed }),
+        owner: entry.map(|fact| OwnerFact { id: fact.id, manifest: fact.manifest }),
         journal: response.journal.into_iter().find(|entry| entry.owner == owner).map(|entry| {
             JournalFact {
                 id: entry.id,
@@ -88,20 +95,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         other_timer_helper: Some(response.timer_helper_version)
             .filter(|_| response.is_timer_helper_other)
             .unwrap_or_default(),
-        space: response
-            .space
-            .into_iter()
-            .map(|fact| {
-                let space = SpaceFact {
-                    free_bytes: fact.free_bytes,
-                    noexec: fact.noexec,
-                    read_only: fact.read_only,
-                    device: fact.device,
-                    mount_point: fact.mount_point,
-                };
-                (fact.path, space)
-            })
-            .collect(),
+        space: response.space.into_iter().map(space).collect(),
         ca_connection: CheckResult::reported(response.issuers.pop().map(|issuer| issuer.error)),
         users: users().map(|user| user.name.clone()).collect(),
         accounts: users().map(account).collect(),
@@ -168,6 +162,16 @@ fn firewall(fact: proto::FirewallFact) -> Option<Firewall> {
     }
 }
 
+fn space(fact: proto::SpaceFact) -> (String, SpaceFact) {
+    let proto::SpaceFact { path, free_bytes, total_bytes, noexec, read_only, device, mount_point } =
+        fact;
+    (path, SpaceFact { free_bytes, total_bytes, noexec, read_only, device, mount_point })
+}
+
+fn drop_in(proto::Override { unit, path, settings }: proto::Override) -> Override {
+    Override { unit: host::shown(&unit), path: host::shown(&path), settings }
+}
+
 fn account(fact: &proto::UserFact) -> (String, AccountFact) {
     let account = AccountFact { uid: fact.uid, owners: fact.owners.clone() };
     (fact.name.clone(), account)
@@ -207,12 +211,15 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         active_since_ms: fact.active_since_ms,
         executable_sha256: fact.executable_sha256,
         drop_ins: fact.drop_ins,
+        deleted_drop_ins: fact.deleted_drop_ins,
         exec_start: fact.exec_start,
         user: fact.user,
         runs_as: fact.runs_as,
         reason: host::lines(&fact.reason).join("\n"),
         setup_error: host::lines(&fact.setup_error).join("; "),
         has_stale_data: fact.has_stale_data,
+        loaded_edits: fact.loaded_edits.into_iter().map(|edit| (edit.path, edit.content)).collect(),
+        has_other_arguments: fact.has_other_arguments,
         is_elapsed: SubState::parse(&fact.sub_state) == SubState::Elapsed,
     };
     (fact.name, unit)
@@ -274,6 +281,9 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
         disk_ms: fact.disk_ms,
         revision: fact.revision,
+        position: fact.position.map(|proto::LogPosition { revision, first_index, last_index }| {
+            Position { revision, first_index, last_index, leader_id: fact.leader_id }
+        }),
         cluster_version: fact.cluster_version,
         storage_version: fact.storage_version,
         downgrade_target: fact.downgrade_target,
@@ -320,6 +330,8 @@ fn ca(fact: proto::CaFact) -> CaFact {
         lost: fact.lost,
         lacks_provisioner_key: fact.lacks_provisioner_key,
         lacks_name: fact.lacks_name,
+        lacks_register: fact.lacks_register,
+        has_extra_roots: fact.has_extra_roots,
         closed: fact.closed,
         parts: fact.parts.into_iter().collect(),
         signing: CheckResult::reported(fact.trial_error),

@@ -283,8 +283,8 @@ impl<'a> Scene<'a> {
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
         upgraded.expect_output(TIMER_HELPER.trim_end());
         let files = || {
-            let sums =
-                "sha256sum /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* 2>&1 || true";
+            let sums = "grep -v record-start /etc/etcd-node/secrets/* /etc/systemd/system/etcd-*.* \
+                        2>&1 | sha256sum";
             let hosts = self.site.hosts().iter();
             hosts.map(|host| host.root_text(&["sh", "-c", sums])).collect::<Result<Vec<_>, _>>()
         };

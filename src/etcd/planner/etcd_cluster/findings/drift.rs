@@ -14,24 +14,15 @@ use crate::{
     name::NodeKey,
     observation::observed::Observed,
     pki::renewal::unrenewable,
+    symptom::Kind,
 };
 
 /// One difference. Code decides by `node` and `kind`, never by the sentence.
 pub(crate) struct Drift {
     /// `None` if it concerns the cluster as a whole.
     pub(crate) node: Option<NodeKey>,
-    pub(crate) kind: DriftKind,
+    pub(crate) kind: Kind,
     pub(crate) sentence: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DriftKind {
-    SplitBrain,
-    /// Another service listens on the port of a member.
-    PortTaken,
-    /// A certificate has expired or is not valid yet.
-    InvalidCertificate,
-    Other,
 }
 
 /// The `drift` attribute: sorted, and free of values that change by themselves.
@@ -53,11 +44,9 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
     // On the wrong machine everything would appear to be missing.
     let machines = machines::wrong_machine(state, &Observed::default()).into_iter();
     let mut entries: Vec<Drift> =
-        machines.map(|blocker| of_cluster(DriftKind::Other, blocker.to_string())).collect();
+        machines.map(|blocker| of_cluster(Kind::Drift, blocker.to_string())).collect();
     // In a split brain, the member list of one side says nothing about the other.
-    entries.extend(
-        split_brain(state).map(|split| of_cluster(DriftKind::SplitBrain, split.to_string())),
-    );
+    entries.extend(split_brain(state).map(|split| of_cluster(Kind::SplitBrain, split.to_string())));
     if !entries.is_empty() {
         return entries;
     }
@@ -79,11 +68,7 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
         let is_invalid =
             |role| certificate(role).is_some_and(|fact| fact.is_outside_validity(host.now_ms));
         for conflict in state.port_conflicts(key) {
-            let kind = if conflict.held_address.is_some() {
-                DriftKind::PortTaken
-            } else {
-                DriftKind::Other
-            };
+            let kind = if conflict.held_address.is_some() { Kind::PortTaken } else { Kind::Drift };
             add(key, kind, port_conflict::describe(desired, key, conflict));
         }
         for finding in found {
@@ -91,8 +76,8 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
                 continue;
             };
             let kind = match finding.remedy {
-                Remedy::Issue(role) if is_invalid(role) => DriftKind::InvalidCertificate,
-                _ => DriftKind::Other,
+                Remedy::Issue(role) if is_invalid(role) => Kind::InvalidCertificate,
+                _ => Kind::Drift,
             };
             add(key, kind, sentence);
         }
@@ -100,7 +85,7 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
             unrenewable(&format!("the {role} certificate"), certificate(role)?, host.now_ms)
         });
         for sentence in renewals.chain(takeover::stale_copies(state, key)) {
-            add(key, DriftKind::Other, sentence);
+            add(key, Kind::Drift, sentence);
         }
     }
     entries

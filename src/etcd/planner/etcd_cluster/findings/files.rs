@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::configuration::Configuration;
+use formats::{configuration::Configuration, member::may_have_read};
 
 use crate::{
     config::node::Node,
@@ -13,9 +13,12 @@ use crate::{
         render::{
             defragmentation,
             files::{self, InitialState, effective, significant_lines},
+            gateway::GatewayFiles,
         },
+        spec::trust::roots_path,
     },
     host::{
+        loaded,
         permissions::exposed,
         rendered_file::{RenderedFile, sha256},
     },
@@ -46,7 +49,8 @@ pub(super) fn written(
             let is_up = bootstrapped && unit.is_some_and(UnitFact::is_up);
             found.extend(unit_file(&file, fact, is_up));
         } else {
-            let differences = || differences(fact, desired, key, node);
+            let differences =
+                || differences(fact.content.as_deref(), fact.is_edited(), desired, key, node);
             found.extend(configuration(&file, fact, unit, bootstrapped, differences));
         }
         found.extend(
@@ -113,24 +117,52 @@ fn configuration(
     (differs || state_differs).then(|| requested(remedy))
 }
 
-/// Whether the member may be running with the file's current contents. A unit that is still
-/// starting may have read any version. A file that was edited, read and edited again cannot be
-/// detected.
+/// Whether the member may be running with the file's current contents.
 fn has_read(unit: &UnitFact, fact: &FileFact) -> bool {
-    // systemd reports whole seconds.
-    let since_edit =
-        unit.active_since_ms == 0 || unit.active_since_ms / 1000 >= fact.modified_ms / 1000;
-    unit.is_up() && (!fact.is_edited() || since_edit)
+    unit.is_up() && (!fact.is_edited() || may_have_read(unit.active_since_ms, fact.modified_ms))
+}
+
+/// Why a member must be restarted although its files may be intact now (see [`loaded`]).
+pub(super) fn loaded_edit(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
+    let (name, path) = (names::unit(&desired.name, key), desired.configuration_path(key));
+    let options = host.units.get(&name)?.loaded_edits.get(&path).and_then(|text| {
+        let found = differences(text.as_deref(), true, desired, key, &desired.nodes[key]);
+        (!found.is_empty())
+            .then(|| format!("{name} has loaded an edited {path}: {}", found.join(", ")))
+    });
+    let sentence = options.or_else(|| {
+        let mut paths = vec![desired.trusted_path()];
+        paths.extend(GatewayFiles::in_use(desired, key).map(|files| files.anchors));
+        paths.extend(desired.is_password_only.then(|| desired.token_key_path(key)));
+        // A restart would load a file again that the plan does not observe and repair.
+        paths.retain(|path| host.files.contains_key(path) || host.deleted.contains(path));
+        paths.retain(|path| edited_kept_roots(desired, host).as_ref() != Some(path));
+        loaded::drift(&files::unit_file(desired, key, InitialState::Existing), &name, &paths, host)
+    })?;
+    Some(drifted(sentence, Remedy::Restart))
+}
+
+/// The roots that a takeover has copied, if they were edited. That is not drift, because the
+/// originals that a repair needs may be gone.
+pub(crate) fn edited_kept_roots(desired: &Desired, host: &HostFacts) -> Option<String> {
+    let path = roots_path(&desired.name);
+    host.files.get(&path)?.is_edited().then_some(path)
 }
 
 /// Describes each option that differs from the configuration.
-fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -> Vec<String> {
-    let text = fact.content.as_deref().unwrap_or_default();
+fn differences(
+    text: Option<&str>,
+    is_edited: bool,
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+) -> Vec<String> {
+    let text = text.unwrap_or_default();
     let mut actual = plain(Configuration::parse(text).literals);
     actual.retain(|name, _| !is_for_first_start(name));
     let expected = plain(effective(desired, key, node));
     let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
-    if desired.adoption.keeps_gateway && !fact.is_edited() {
+    if desired.adoption.keeps_gateway && !is_edited {
         // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart
         // members.
         names.retain(|name| *name != GATEWAY);

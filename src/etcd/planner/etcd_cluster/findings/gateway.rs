@@ -10,7 +10,7 @@ use crate::{
             gateway::GatewayFiles,
         },
     },
-    host::permissions::exposed,
+    host::managed::Managed,
     name::NodeKey,
     observation::facts::{HostFacts, UnitFact},
 };
@@ -36,12 +36,10 @@ pub(super) fn files(
     } else {
         Remedy::Write
     };
-    let check = |path: &str, mode, user: &str, group| match host.files.get(path) {
-        None => Some(drifted(format!("{path} is missing"), rewrite)),
-        Some(file) if file.is_edited() => Some(drifted(format!("{path} was edited"), rewrite)),
-        Some(file) => {
-            exposed(path, file, mode, user, group).map(|sentence| drifted(sentence, Remedy::Write))
-        }
+    let check = |path: &str, mode, user: &str, group| {
+        let is_intact = host.files.get(path).is_some_and(|file| !file.is_edited());
+        let sentence = Managed::new(path, mode, user, group).drift(host)?;
+        Some(drifted(sentence, if is_intact { Remedy::Write } else { rewrite }))
     };
     let found = [
         check(&files.anchors, CERTIFICATE_MODE, "root", "root"),

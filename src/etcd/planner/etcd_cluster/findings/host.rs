@@ -7,13 +7,16 @@ use crate::{
         change::Desired,
         findings::{Finding, Remedy, drifted, requested},
         names,
-        render::install::{idle_timers, units},
+        render::install::{idle_timers, root_links, tool_links, units},
         state::{
             hosts::root_certificate::other_root, inputs::manifest::Manifest,
             old_cluster::spares_home,
         },
     },
-    host::permissions::{PUBLIC, directory_drift, exposed},
+    host::{
+        managed::{Managed, deleted},
+        permissions::{PUBLIC, directory_drift, exposed},
+    },
     name::NodeKey,
     observation::facts::HostFacts,
     release::{
@@ -66,24 +69,15 @@ pub(super) fn prepared(
     let root = desired.issuer.root_path();
     let paths = [root.clone(), desired.issuer.file_path()].into_iter();
     for path in paths.chain(desired.trusted_roots.path(&desired.name)) {
-        match (host.files.get(&path), other_root(desired, host)) {
-            (None, _) => found.push(drifted(format!("{path} is missing"), Remedy::Prepare)),
-            (Some(_), Some((is, should))) if path == root => found.push(drifted(
-                format!(
-                    "{path} has fingerprint {is}, but the root of CA {} is {should}",
-                    desired.issuer.name
-                ),
-                Remedy::Prepare,
-            )),
-            (Some(file), _) if file.is_edited() => {
-                found.push(drifted(format!("{path} was edited"), Remedy::Prepare));
-            }
-            (Some(file), _) => found.extend(
-                exposed(&path, file, 0o644, "root", "root")
-                    .map(|sentence| drifted(sentence, Remedy::Prepare)),
-            ),
-        }
+        let other = other_root(desired, host).filter(|_| path == root).map(|(is, should)| {
+            let ca = &desired.issuer.name;
+            format!("{path} has fingerprint {is}, but the root of CA {ca} is {should}")
+        });
+        let sentence = other.or_else(|| Managed::of_root(&path, 0o644).drift(host));
+        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
     }
+    let links = root_links(desired).map(|path| deleted(&path, host)).into_iter().flatten();
+    found.extend(links.map(|sentence| drifted(sentence, Remedy::Prepare)));
     // Any version of the helper will do, but certificates are not renewed without one.
     if host.timer_helper == Some(false) {
         let sentence = format!(
@@ -121,6 +115,8 @@ pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
     let (link, target) = desired.binary_link();
     found
         .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
+    let links = tool_links(desired).map(|path| deleted(&path, host)).into_iter().flatten();
+    found.extend(links.map(|sentence| drifted(sentence, Remedy::Install)));
     for path in names::binary_directories(&desired.version) {
         let sentence = host.files.get(&path).and_then(|fact| directory_drift(&path, fact, PUBLIC));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));

@@ -5,7 +5,7 @@
 
 mod certificates;
 pub(crate) mod drift;
-mod files;
+pub(crate) mod files;
 mod gateway;
 mod host;
 mod member;
@@ -220,6 +220,11 @@ fn findings(
     host::enabled(desired, key, host, &mut found);
     if bootstrapped {
         member::running(state, desired, key, node, host, &mut found);
+        if !found.iter().any(|one| matches!(one.remedy, Remedy::Restart | Remedy::WriteAndRestart))
+            && state.is_up(key)
+        {
+            found.extend(files::loaded_edit(desired, key, host));
+        }
     } else {
         member::starting(state, key, &mut found);
     }

@@ -7,7 +7,7 @@ use crate::{
         findings::{Finding, Remedy, drifted},
         state::cluster::ClusterState,
     },
-    host::permissions::exposed,
+    host::managed::Managed,
     observation::facts::HostFacts,
 };
 
@@ -17,11 +17,7 @@ pub(super) fn lists(state: &ClusterState<'_>, host: &HostFacts) -> Vec<Finding> 
         return Vec::new();
     }
     let cluster = &state.desired.name;
-    let check = |path: String| match host.files.get(&path) {
-        None => Some(format!("{path} is missing")),
-        Some(file) if file.is_edited() => Some(format!("{path} was edited")),
-        Some(file) => exposed(&path, file, 0o644, "root", "root"),
-    };
+    let check = |path: String| Managed::of_root(&path, 0o644).drift(host);
     let paths = [list_path(cluster), crl_path(cluster), copy_path(cluster)];
     let mut sentences: Vec<String> = paths.into_iter().filter_map(check).collect();
     let list = host.files.get(&list_path(cluster));

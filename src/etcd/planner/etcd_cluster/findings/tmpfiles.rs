@@ -6,6 +6,7 @@ use crate::{
         findings::{Finding, Remedy, drifted},
         names,
     },
+    host::managed::Managed,
     observation::facts::HostFacts,
 };
 
@@ -16,7 +17,10 @@ pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
         // missing.
         None if host.files.contains_key(names::VENDOR_TMPFILES) => "is missing",
         Some(file) if file.is_edited() => "was edited",
-        None | Some(_) => return None,
+        None | Some(_) => {
+            let sentence = Managed::of_root(&path, 0o644).or_stricter(0).drift_if_created(host)?;
+            return Some(drifted(sentence, Remedy::InstallTmpfilesRule));
+        }
     };
     let home = names::HOME;
     let sentence = format!("{path}, which keeps {home} accessible after a reboot, {fault}");

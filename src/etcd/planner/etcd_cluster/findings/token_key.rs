@@ -10,12 +10,12 @@ use crate::{
         },
         state::cluster::ClusterState,
     },
-    host::permissions::exposed,
+    host::managed::Managed,
     name::NodeKey,
 };
 
 /// `user` is the one that the member currently runs as. etcd reads the key only at startup, so
-/// restoring the file needs no restart.
+/// restoring the file needs a restart only if the edit was loaded.
 pub(super) fn finding(state: &ClusterState<'_>, user: &str, key: &NodeKey) -> Option<Finding> {
     match token_key_action(state, key) {
         TokenKeyAction::Keep => return None,
@@ -27,12 +27,10 @@ pub(super) fn finding(state: &ClusterState<'_>, user: &str, key: &NodeKey) -> Op
     let common = source(state).map(|(_, hash)| hash);
     let sentence = match file(state, key) {
         None if !is_used => return Some(requested(Remedy::Prepare)),
-        None => format!("{path} is missing"),
-        Some(file) if file.is_edited() => format!("{path} was edited"),
-        Some(file) if common != Some(file.sha256.as_str()) => {
+        Some(file) if !file.is_edited() && common != Some(file.sha256.as_str()) => {
             format!("{path} differs from the key of the other members")
         }
-        Some(file) => exposed(&path, file, KEY_MODE, user, names::GROUP)?,
+        _ => Managed::new(&path, KEY_MODE, user, names::GROUP).drift(state.host(key)?)?,
     };
     Some(drifted(sentence, Remedy::Prepare))
 }

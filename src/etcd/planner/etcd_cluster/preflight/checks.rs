@@ -31,7 +31,6 @@ use crate::{
                 unfinished_create::check_unfinished_create,
                 unsupported::check_token_files,
             },
-            warnings,
         },
         spec::config::Config,
         state::{
@@ -41,7 +40,7 @@ use crate::{
         },
         takeover,
     },
-    lifecycle::{creation, on_hosts},
+    lifecycle::{creation, on_hosts, symptoms},
     observation::observed::Observed,
     options::attribute_of,
 };
@@ -299,11 +298,10 @@ pub(super) fn any_host_is_observed(view: &View, state: &ClusterState<'_>, proble
     }
 }
 
-pub(super) fn health(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn health(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     if !state.is_gone() {
-        warnings::warnings(state, problems);
+        symptoms::warn(view, problems);
         migration::warn(state, problems);
-        takeover::warn(state, problems);
         takeover::report(state, problems);
     }
 }

@@ -8,7 +8,6 @@ pub(crate) mod changes;
 mod checks;
 pub(crate) mod hosts;
 pub(crate) mod new_cluster;
-pub(crate) mod warnings;
 
 use model::Problems;
 

@@ -20,7 +20,10 @@ use crate::{
             inputs::membership::{Standing, is_of_node},
         },
     },
-    host::rendered_file::{RenderedFile, sha256},
+    host::{
+        loaded::with_recorder,
+        rendered_file::{RenderedFile, sha256},
+    },
     name::NodeKey,
     options::{found::GATEWAY, quote},
     pki::renewal::{Renewal, TIMER_HELPER},
@@ -69,7 +72,7 @@ fn files_among(
             follows: false,
             unit: false,
         },
-        RenderedFile::unit(&names::unit(&desired.name, key), unit(desired, key, phase)),
+        unit_file(desired, key, phase),
     ];
     for role in Role::ALL {
         files.extend(renewal(desired, key, role));
@@ -252,6 +255,10 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
     ];
     blocks.extend(revocation::block(desired));
     blocks
+}
+
+pub(crate) fn unit_file(desired: &Desired, key: &NodeKey, phase: InitialState) -> RenderedFile {
+    RenderedFile::unit(&names::unit(&desired.name, key), with_recorder(&unit(desired, key, phase)))
 }
 
 fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {

@@ -26,18 +26,12 @@ use crate::{
     },
     name::NodeKey,
     observation::observed::Observed,
+    release::binaries::STEP_LINK,
 };
 
 /// The prerequisites for installing binaries and certificates. `root` is the root certificate of
 /// the CA.
 pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
-    // Conventional names for operators and other tools. With two CAs on a host, the last one
-    // installed wins.
-    let link = |name: &str| Item::Link {
-        path: format!("{}/{name}", desired.directories.certificates),
-        target: desired.trusted_path(),
-        is_courtesy: true,
-    };
     let mut items = vec![user(desired)];
     items.extend(
         desired
@@ -51,13 +45,24 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     let roots = &desired.trusted_roots;
     let bundle = roots.path(&desired.name).zip(roots.bundle());
     items.extend(bundle.map(|(path, text)| Item::File(RenderedFile::public(path, text))));
-    items.extend([
-        link("root_ca.crt"),
-        link("peer-ca.crt"),
-        link("client-ca.crt"),
-        Item::TimerHelper,
-    ]);
+    let link = |path| Item::Link { path, target: desired.trusted_path(), is_courtesy: true };
+    items.extend(root_links(desired).map(link));
+    items.push(Item::TimerHelper);
     items
+}
+
+/// Conventional names of the trusted roots, for operators and other tools. With two CAs on a host,
+/// the last one installed wins.
+pub fn root_links(desired: &Desired) -> [String; 3] {
+    let directory = &desired.directories.certificates;
+    ["root_ca.crt", "peer-ca.crt", "client-ca.crt"].map(|name| format!("{directory}/{name}"))
+}
+
+/// The links to the binaries that operators use.
+pub fn tool_links(desired: &Desired) -> [String; 3] {
+    let (link, _) = desired.binary_link();
+    let (directory, _) = link.rsplit_once('/').unwrap_or_default();
+    [format!("{directory}/etcdctl"), format!("{directory}/etcdutl"), STEP_LINK.to_owned()]
 }
 
 /// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 
 use formats::role::{Role, common_name};
-use model::{Path, Problems};
 
 use crate::{
     config::shell,
     etcd_cluster::{spec::trust::Trust, state::cluster::ClusterState},
+    symptom::{Kind, Symptom},
 };
 
 /// The consequence of the commands that [`denied`] gives, and the alternative.
@@ -78,34 +78,29 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
     [why, format!("run {}", commands.collect::<Vec<_>>().join("; "))]
 }
 
-/// Warns in advance that a failed member could not be replaced.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
-    let desired = state.desired;
-    if let Some([why, commands]) = denied(state) {
-        let later = if desired.trust == Trust::Kept {
-            let own = common_name(&desired.name, Role::Client);
+/// Reports in advance that a failed member could not be replaced.
+pub(crate) fn symptom(state: &ClusterState<'_>) -> Option<Symptom> {
+    let (desired, [why, commands]) = (state.desired, denied(state)?);
+    let later = if desired.trust == Trust::Kept {
+        let own = common_name(&desired.name, Role::Client);
+        format!(
+            " After converging, backups and timers authenticate as {own}, which needs the role too."
+        )
+    } else {
+        String::new()
+    };
+    let symptom =
+        Symptom::new(Kind::AccessDenied, "the provider lacks permission to change members").detail(
             format!(
-                " After converging, backups and timers authenticate as {own}, which needs the \
-                 role too."
-            )
-        } else {
-            String::new()
-        };
-        problems
-            .warning(
-                Path::NONE,
-                format!(
-                    "Cluster {}: the provider lacks permission to change members",
-                    desired.name
-                ),
-                format!(
-                    "{}. Until this is fixed, members cannot be added, removed or replaced, and \
-                     no pre-upgrade snapshot can be taken.",
-                    why.replacen('a', "A", 1)
-                ),
-            )
-            .hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}"));
-    }
+                "{}. Until this is fixed, members cannot be added, removed or replaced, and no \
+             pre-upgrade snapshot can be taken.",
+                why.replacen('a', "A", 1)
+            ),
+        );
+    Some(
+        symptom
+            .hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}")),
+    )
 }
 
 #[cfg(test)]
@@ -155,9 +150,8 @@ mod tests {
             name.clone_into(&mut etcd_mut(&mut facts, node).presented_name);
         }
         let kept = desired(3).with(|next| next.trust = Trust::Kept);
-        let mut problems = Problems::default();
-        warn(&ClusterState::new(&kept, &facts), &mut problems);
-        let detail = &problems.0[0].detail();
+        let detail =
+            symptom(&ClusterState::new(&kept, &facts)).expect("a problem").advice().concat();
         for part in [
             "etcd has no user 'etcd server' or member-1, which",
             "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 \

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// The warning threshold. At the quota, etcd raises a persistent alarm and refuses writes.
-const FULL_PERCENT: u64 = 80;
+pub const NEARLY_FULL_PERCENT: u64 = 80;
 
 /// Rejects a quota that a database already exceeds: the member would start, but refuse all writes.
 pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
@@ -39,7 +39,7 @@ pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: 
 
 /// Whether a database has reached the warning threshold.
 pub(crate) fn is_nearly_full(desired: &Desired, size_bytes: u64) -> bool {
-    size_bytes.saturating_mul(100) >= desired.quota_bytes() * FULL_PERCENT
+    size_bytes.saturating_mul(100) >= desired.quota_bytes() * NEARLY_FULL_PERCENT
 }
 
 pub(crate) fn mebibytes(bytes: u64) -> String {

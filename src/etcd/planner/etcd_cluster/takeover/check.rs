@@ -34,11 +34,11 @@ use crate::{
             upkeep::stale_copies,
         },
     },
-    lifecycle::meaning::Meaning,
-    lifecycle::on_hosts::View,
+    lifecycle::{meaning::Meaning, on_hosts::View},
     name::NodeKey,
     observation::facts::{EtcdFact, HostFacts},
     release::version,
+    symptom::{Kind, Symptom},
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;
@@ -375,12 +375,11 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
 /// How many days before its expiry a kept certificate causes a warning.
 const EXPIRY_WARNING_DAYS: i64 = 30;
 
-/// Warns about kept certificates that expire soon. Only the previous tool can renew their
-/// originals.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+/// Kept certificates that expire soon. Only the previous tool can renew their originals.
+pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Symptom> {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
-        return;
+        return None;
     }
     let of_node = |key| {
         let host = state.host(key)?;
@@ -392,25 +391,20 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         Some((ends.min()?, key))
     };
     let first = state.nodes().filter_map(of_node).min();
-    if let Some((days, key)) = first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS) {
-        problems
-            .warning(
-                Config::TAKE_OVER,
-                format!(
-                    "Cluster {}: certificates of the previous tool expire in {days} days",
-                    desired.name
-                ),
-                format!(
-                    "The first to expire is on {}, and this provider does not renew it.",
-                    desired.label(key)
-                ),
-            )
+    first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS).map(|(days, key)| {
+        let text = format!("certificates of the previous tool expire in {days} days");
+        Symptom::new(Kind::KeptCertificateExpires, text)
+            .at(Config::TAKE_OVER)
+            .detail(format!(
+                "The first to expire is on {}, and this provider does not renew it.",
+                desired.label(key)
+            ))
             .hint(format!(
                 "Before then, converge the cluster if you have not yet, configure all clients to \
                  also trust the CA {}, remove take_over, and apply.",
                 desired.issuer.name
-            ));
-    }
+            ))
+    })
 }
 
 /// Refuses changes that are impossible while members use the certificates of the previous tool.

@@ -17,7 +17,7 @@ mod server_names;
 mod unconverged;
 mod upkeep;
 
-pub(crate) use check::warn;
+pub(crate) use check::expiring_certificates;
 pub(crate) use check::{announce, check, check_change, refuse, why_unsuitable};
 pub use credentials::Credentials;
 pub(crate) use credentials::{access_refusal, check_new_credentials};

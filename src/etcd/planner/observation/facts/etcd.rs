@@ -2,6 +2,7 @@
 
 use formats::{
     alarm::Alarm,
+    divergence::Position,
     health::{MemberHealth, Probe},
 };
 use serde::{Deserialize, Serialize};
@@ -41,6 +42,9 @@ pub struct EtcdFact {
     /// Revision of its key-value store. Not stored.
     #[serde(skip)]
     pub revision: i64,
+    /// Set for a voter with quorum. Not stored.
+    #[serde(skip)]
+    pub position: Option<Position>,
     /// The cluster version, which follows the oldest member. Not stored, because it changes a few
     /// seconds after an upgrade.
     #[serde(skip)]

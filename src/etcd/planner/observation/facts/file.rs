@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct SpaceFact {
     /// Bytes available to an unprivileged service.
     pub free_bytes: u64,
+    pub total_bytes: u64,
     pub noexec: bool,
     pub read_only: bool,
     /// Its device number; 0 if unknown.

@@ -30,3 +30,11 @@ pub struct JournalFact {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state_name: String,
 }
+
+/// The faults among the helper's own files, by path.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Installation {
+    pub missing: Vec<String>,
+    /// With another owner than root, or a mode that is too open or unusable.
+    pub exposed: Vec<String>,
+}

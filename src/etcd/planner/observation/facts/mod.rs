@@ -22,10 +22,10 @@ use serde::{Deserialize, Serialize};
 pub use check_result::CheckResult;
 pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
 pub use file::{FileFact, FileKind, SpaceFact};
-pub use ledger::{JournalFact, OwnerFact};
+pub use ledger::{Installation, JournalFact, OwnerFact};
 pub use network::{Dial, Firewall, PortConflict, PortFact};
 pub use pki::{CaFact, CertificateFact, PreviousCa};
-pub use service::{AccountFact, Process, UnitFact};
+pub use service::{AccountFact, Override, Process, UnitFact};
 
 /// One host, as reported by its helper.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -54,6 +54,18 @@ pub struct HostFacts {
     pub loopback_names: BTreeMap<String, String>,
     /// Files and directories by path; absent ones are not listed.
     pub files: BTreeMap<String, FileFact>,
+    /// The absent ones that the ledger lists.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub deleted: BTreeSet<String>,
+    /// The drop-ins that change the resource's units. Not stored.
+    #[serde(skip)]
+    pub overrides: Vec<Override>,
+    /// Whether the schedule's latest backup was a local file that no longer exists. Not stored.
+    #[serde(skip)]
+    pub lacks_latest_backup: bool,
+    /// `None` in facts from older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installation: Option<Installation>,
     /// Units by name.
     pub units: BTreeMap<String, UnitFact>,
     /// Certificates by path.

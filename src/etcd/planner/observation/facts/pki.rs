@@ -106,6 +106,12 @@ pub struct CaFact {
     /// versions.
     #[serde(default)]
     pub lacks_name: bool,
+    /// Whether the root's file has further certificates, which step-ca would trust.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_extra_roots: bool,
+    /// Whether the file that lists the consumers does not exist, as before the first.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_register: bool,
     /// Its paths that step-ca cannot read. Empty in facts from older versions.
     #[serde(default)]
     pub closed: Vec<String>,

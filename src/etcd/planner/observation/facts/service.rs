@@ -51,6 +51,9 @@ pub struct UnitFact {
     pub executable_sha256: String,
     /// Drop-ins that systemd applies.
     pub drop_ins: Vec<String>,
+    /// Those that no longer exist, and stay in effect until systemd is reloaded. Not stored.
+    #[serde(skip)]
+    pub deleted_drop_ins: Vec<String>,
     /// The service's effective commands, including drop-ins. Empty in facts from older versions.
     #[serde(default)]
     pub exec_start: Vec<String>,
@@ -74,6 +77,22 @@ pub struct UnitFact {
     /// It is a member that exits because its data is older than what its peers know of it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_data: bool,
+    /// The managed files that its process has loaded with other content than they should have, each
+    /// with that content if it was requested.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub loaded_edits: BTreeMap<String, Option<String>>,
+    /// Whether its process has other arguments than a start would give it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_arguments: bool,
+}
+
+/// A drop-in that changes settings of a managed unit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Override {
+    pub unit: String,
+    pub path: String,
+    /// Their names.
+    pub settings: Vec<String>,
 }
 
 impl UnitFact {

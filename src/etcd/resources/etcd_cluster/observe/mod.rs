@@ -11,7 +11,8 @@ use planner::{
     etcd_cluster::{
         ClusterState, Departure, Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust,
         added, admitted, defragmentation_units, election_wait, files, kept_stem, names,
-        old_data_paths, other_trusted_roots, peer_ports, revocation_timer, without_data,
+        old_data_paths, other_trusted_roots, peer_ports, revocation_timer, root_links, tool_links,
+        without_data,
     },
     host::{debian_package, disk_space},
     name::NodeKey,
@@ -466,11 +467,13 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let mut of_binaries = names::binary_directories(&desired.version);
     of_binaries.push(desired.binary_link().0);
     queries.extend(directories.chain(of_binaries).map(plain));
+    queries.extend(root_links(desired).into_iter().chain(tool_links(desired)).map(plain));
     if desired.migration.joins() {
         queries.extend(old_data_paths().map(plain));
     }
     queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
+    queries.extend((desired.trust != Trust::Issuer).then(|| plain(desired.trusted_path())));
     // Even without the gateway, because an interrupted apply may have enabled it.
     let gateway = GatewayFiles::paths(desired, key);
     queries.extend([gateway.anchors, gateway.identity].map(plain));

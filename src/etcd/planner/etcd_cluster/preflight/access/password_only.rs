@@ -13,6 +13,7 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::Authentication,
+    symptom::{Kind, Symptom},
 };
 
 /// Refuses a creation or a change that could open the client port of a cluster without
@@ -116,15 +117,15 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Pro
     })
 }
 
-/// Warns at each refresh. An error would block the apply that repairs the cluster.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
-    let desired = state.desired;
+/// These are not errors, which would block the apply that repairs the cluster.
+pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
+    let (desired, mut found) = (state.desired, Vec::new());
     let name = &desired.name;
     if is_open(state) {
-        problems
-            .warning(
-                ATTRIBUTE,
-                format!("Cluster {name} is unprotected: authentication is disabled"),
+        let text = "authentication is disabled and clients need no certificate, so anyone can \
+                    read and write all keys";
+        found.push(Symptom::new(Kind::Unprotected, text).at(ATTRIBUTE)
+            .summary(format!("Cluster {name} is unprotected: authentication is disabled")).detail(
                 format!(
                     "Members do not ask for client certificates, so anyone who can reach port {} \
                      can read and write all keys, and change users and roles.",
@@ -134,15 +135,12 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
             .hint(format!(
                 "Apply the cluster's etcd_rbac now, which enables authentication again. If there \
                  is none, remove {ATTRIBUTE} and apply. Afterwards, change every \
-                 password_version, and check the data and the member list."
-            ));
+                 password_version, and check the data and the member list.")));
     }
     for key in state.nodes().filter(|_| desired.is_password_only) {
         if let Some(why) = state.response(key).and_then(|etcd| etcd.permission.error()) {
-            problems
-                .warning(
-                    ATTRIBUTE,
-                    format!("Cluster {name}: {} denies the provider access", desired.label(key)),
+            let text = format!("{} denies the provider access", desired.label(key));
+            found.push(Symptom::new(Kind::AccessDenied, text).at(ATTRIBUTE).detail(
                     format!(
                         "The member does not run with the key in {} ({why}).",
                         desired.token_key_path(key)
@@ -151,10 +149,10 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
                 .hint(format!(
                     "If the plan reports that file as drift, apply it. If this warning remains, \
                      run `systemctl restart {}` on the host, for one member at a time.",
-                    names::unit(name, key)
-                ));
+                    names::unit(name, key))));
         }
     }
+    found
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! Detects hosts that resolve their advertised name to a loopback address. Debian's installer maps
 //! the hostname to 127.0.1.1, where no member listens.
 
-use model::Problems;
-
 use crate::{
     config::{address, node::NodeConfig},
     etcd_cluster::state::cluster::ClusterState,
+    symptom::{Kind, Symptom},
 };
 
-/// Warns if clients on a member's host cannot reach it by its advertised name.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+/// The members that clients on the same host cannot reach by their advertised name.
+pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
+    let mut found = Vec::new();
     for (key, node) in &state.desired.nodes {
         let name = &node.advertise;
         let mapped =
@@ -18,23 +18,26 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         else {
             continue;
         };
-        problems
-            .warning(
-                NodeConfig::path(key.as_str(), NodeConfig::ADVERTISE),
-                format!("{name} resolves to {mapped} on {}", node.host),
-                format!(
-                    "The host's /etc/hosts maps the name to an address that the member does not \
+        let text = format!("{name} resolves to {mapped} on {}", node.host);
+        let symptom = Symptom::new(Kind::NameResolution, &text)
+            .summary(text)
+            .at(NodeConfig::path(key.as_str(), NodeConfig::ADVERTISE))
+            .detail(format!(
+                "The host's /etc/hosts maps the name to an address that the member does not \
                      listen on, so local clients cannot connect to {}.",
-                    state.desired.client_url(node)
-                ),
-            )
+                state.desired.client_url(node)
+            ))
             .hint(format!("In /etc/hosts on {}, map {name} to {}.", node.host, node.address));
+        found.push(symptom);
     }
+    found
 }
 
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
+    use model::Problems;
+
     use expect_test::expect;
 
     use super::*;

@@ -11,8 +11,8 @@ use crate::{
         common::Common,
         node::{Node, NodeConfig},
     },
-    etcd_cluster::{blocker::Misplaced, state::hosts::machines::duplicate_machine},
     etcd_cluster::{
+        blocker::Misplaced,
         change::{Desired, nodes::staying},
         names,
         preflight::{
@@ -23,12 +23,18 @@ use crate::{
         spec::{config::Config, trust::Trust},
         state::{
             cluster::ClusterState,
-            hosts::{machines::clone, root_certificate::check_root},
+            hosts::{
+                machines::{clone, duplicate_machine},
+                root_certificate::check_root,
+            },
             network::{port_conflict, reachability, resolution},
         },
     },
     host::{disk_space, unmanaged},
-    lifecycle::admission::{check_host, reachable},
+    lifecycle::{
+        admission::{check_host, reachable},
+        on_hosts::OnHosts as _,
+    },
     name::NodeKey,
     observation::facts::{FileFact, FileKind, HostFacts},
 };
@@ -75,9 +81,9 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
         }
         check_root(desired, key, node, host, problems);
     }
-    loopback::warn(state, problems);
+    problems.extend(state.desired.warnings(loopback::symptoms(state)));
     reachability::warn(state, problems);
-    resolution::warn(state, problems);
+    problems.extend(state.desired.warnings(resolution::symptom(state)));
     check_user(state, problems);
     check_exists(state, id, problems);
 }

@@ -5,12 +5,13 @@
 
 use std::net::IpAddr;
 
-use model::{Problem, Problems};
+use model::Problem;
 
 use crate::{
     config::node::NODES,
     etcd_cluster::{change::Desired, state::cluster::ClusterState},
     name::NodeKey,
+    symptom::{Kind, Symptom},
 };
 
 const HINT: &str = "add the name to DNS, or to /etc/hosts on those hosts";
@@ -65,18 +66,16 @@ pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     (!sentences.is_empty()).then(|| format!("{}; {HINT}", sentences.join("; ")))
 }
 
-/// This is a warning and not drift, because no apply can repair it.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
-    if let Some(obstacle) = obstacle(state) {
-        problems.warning(
-            NODES,
-            format!("Cluster {}: members cannot resolve each other's names", state.desired.name),
-            format!(
-                "{obstacle}. Until then members cannot open new connections to that peer, and no \
-                 member can join."
-            ),
-        );
-    }
+/// This is not drift, because no apply can repair it.
+pub(crate) fn symptom(state: &ClusterState<'_>) -> Option<Symptom> {
+    let (name, obstacle) = (&state.desired.name, obstacle(state)?);
+    let symptom = Symptom::new(Kind::NameResolution, &obstacle)
+        .summary(format!("Cluster {name}: members cannot resolve each other's names"))
+        .detail(format!(
+            "{obstacle}. Until then members cannot open new connections to that peer, and no \
+             member can join."
+        ));
+    Some(symptom.at(NODES).without_remedy())
 }
 
 #[cfg(test)]

@@ -176,10 +176,10 @@ fn expect_reported(cluster: &Desired, facts: &Observed) {
     assert_eq!(planned(cluster, facts), format!("blocked: {diagnosis}\n"));
     assert_eq!(cluster.drift(facts), std::slice::from_ref(&diagnosis));
     assert!(cluster.status(facts).ends_with(&diagnosis));
-    let findings = diagnose(cluster, facts, &[], None);
-    let finding = findings.iter().find(|finding| finding.problem.sentence == diagnosis);
+    let findings = diagnose(cluster, facts, &[], None).problems;
+    let finding = findings.iter().find(|finding| finding.sentence == diagnosis);
     let finding = finding.expect("a finding");
-    assert_eq!((finding.problem.health, &finding.action), (Health::Critical, &None));
+    assert_eq!((finding.health, &finding.action), (Health::Critical, &None));
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::{
         render::install::kept_copies,
         spec::{adoption::Adoption, trust::Trust},
         state::{cluster::ClusterState, inputs::origin::Origin, status::status},
-        takeover::{check::check, check_change, options_of, refuse, warn},
+        takeover::{check::check, check_change, expiring_certificates, options_of, refuse},
     },
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
@@ -407,13 +407,11 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
         };
         let path = "/etc/etcd/ssl/etcd-k8s-1-kept-server.crt".to_owned();
         host.certificates.insert(path, fact);
-        let mut problems = Problems::default();
-        warn(&ClusterState::new(&kept, &observed), &mut problems);
-        let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
-        diagnostics.collect::<Vec<_>>().join("; ")
+        let found = expiring_certificates(&ClusterState::new(&kept, &observed));
+        found.map(|symptom| symptom.sentence).unwrap_or_default()
     };
     assert_eq!(diagnostics(31), "");
-    assert_eq!(diagnostics(12), "Cluster k8s: certificates of the previous tool expire in 12 days");
+    assert_eq!(diagnostics(12), "certificates of the previous tool expire in 12 days");
 }
 
 #[test]

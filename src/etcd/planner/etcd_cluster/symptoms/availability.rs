@@ -1,0 +1,135 @@
+//! Problems of the quorum and the member list.
+
+use formats::quorum::Quorum;
+use planning::text::sentence;
+
+use crate::{
+    etcd_cluster::{
+        blocker::Blocker,
+        names,
+        state::{
+            cluster::ClusterState,
+            inputs::membership::label,
+            interrupted_join::as_added,
+            old_cluster,
+            status::{Unavailable, unavailable, why_not_healthy},
+        },
+    },
+    name::NodeKey,
+    observation::facts::{MemberFact, UnitFact},
+    symptom::{Action, Kind, Symptom},
+};
+
+/// With no healthy member, the cluster has either lost quorum or cannot be observed.
+pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
+    let total = state.desired.nodes.len();
+    Some(match unavailable(state)? {
+        Unavailable::Denied => {
+            Symptom::new(Kind::HealthHidden, "the members deny access to their health status")
+        }
+        Unavailable::HostsUnreachable(count) => {
+            let hosts = if total == 1 { "host" } else { "hosts" };
+            let text = format!("{count} of {total} {hosts} could not be reached");
+            Symptom::new(Kind::HostsUnreachable, text).without_remedy()
+        }
+        Unavailable::QuorumLost if !state.is_bootstrapped() && !state.is_gone() => {
+            Symptom::repairable(Kind::QuorumLost, "there is no quorum, and no host records one")
+        }
+        Unavailable::QuorumLost if state.has_lost_all_data() => {
+            let text = "quorum is lost, and no member has data: restore a backup in place";
+            Symptom::new(Kind::DataLost, text)
+                .summary(format!("Cluster {} has lost quorum and its data", state.desired.name))
+                .detail(sentence(&Blocker::AllDataLost.to_string()))
+                .without_remedy()
+                .action(Action::RestoreBackup)
+        }
+        Unavailable::QuorumLost if may_serve_unobserved(state) => Symptom::new(
+            Kind::HealthHidden,
+            "enough members may be running, but none can be queried",
+        ),
+        Unavailable::QuorumLost => lost_quorum(state).action(Action::RecoverQuorum),
+    })
+}
+
+/// Members that run but cannot be queried, for example for lack of a client certificate, prove
+/// nothing.
+fn may_serve_unobserved(state: &ClusterState<'_>) -> bool {
+    let may_run =
+        |key: &&NodeKey| state.origin(key).is_some() || state.unit(key).is_none_or(UnitFact::is_up);
+    !state.is_gone()
+        && state.nodes().all(|key| state.member(key).is_none())
+        && Quorum::of(state.desired.nodes.len()).is_met_by(state.nodes().filter(may_run).count())
+}
+
+fn lost_quorum(state: &ClusterState<'_>) -> Symptom {
+    let (name, total) = (&state.desired.name, state.desired.nodes.len());
+    let reasons = state.nodes().map(|key| why_not_healthy(state, key));
+    let reasons = reasons.chain(old_cluster::unhealthy(state)).collect::<Vec<_>>().join("; ");
+    let unreachable = state.nodes().filter(|key| state.host(key).is_none()).count();
+    if Quorum::of(total).is_met_by(unreachable) {
+        return Symptom::new(
+            Kind::QuorumLost,
+            "quorum may be lost: no reachable member is healthy",
+        )
+        .summary(format!("Cluster {name} may have lost quorum"))
+        .detail(format!("No reachable member is healthy: {reasons}."))
+        .hint(
+            "The unreachable members may still be serving behind a network partition. Confirm \
+                 that they are down before you follow \"Quorum is lost\" in the guide \"Disaster \
+                 recovery\".",
+        );
+    }
+    let text =
+        format!("quorum is lost and the cluster rejects writes: 0 of {total} members healthy");
+    Symptom::new(Kind::QuorumLost, text)
+        .summary(format!("Cluster {name} has lost quorum"))
+        .detail(format!("At the time of the refresh, it rejected writes: {reasons}."))
+}
+
+/// A member that runs but does not respond. An apply only waits for it, because a restart could
+/// hurt one that is merely overloaded. Without a quorum, a starting member does not respond either.
+pub(super) fn hung_member(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+    let is_hung =
+        state.response(key)?.timed_out && state.members().is_some() && state.origin(key).is_none();
+    let (host, unit) = (&state.desired.nodes[key].host, names::unit(&state.desired.name, key));
+    is_hung.then(|| {
+        Symptom::new(Kind::MemberUnhealthy, format!("requests to the member on {host} time out"))
+            .detail(
+                "The member is still starting, is hung, or its host is overloaded. It does not \
+                 count as healthy, and an apply waits for it.",
+            )
+            .hint(format!(
+                "Check the load and `journalctl -u {unit}` on {host}. If the member is hung, run \
+                 `systemctl restart {unit}` there."
+            ))
+    })
+}
+
+/// Entries of the member list that belong to no node.
+pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Symptom> {
+    state.unknown_members().into_iter().map(|member| unmanaged_member(state, member)).collect()
+}
+
+fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Symptom {
+    let name = label(member);
+    if let Some(added) = as_added(state, member) {
+        return Symptom::new(Kind::UnmanagedMember, format!("an unfinished apply added {name}"))
+            .detail(
+                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
+                 the member list.",
+            )
+            .hint(format!(
+                "If it is removed, clean up {} by running this there:\n  {}",
+                added.host,
+                names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
+            ));
+    }
+    let effect = if member.is_learner {
+        "It is a learner, and etcd allows only one learner at a time"
+    } else {
+        "It counts toward quorum"
+    };
+    Symptom::new(Kind::UnmanagedMember, format!("{name} is in the member list but not in nodes"))
+        .detail(format!("{effect}. The provider does not remove members that it did not add."))
+        .hint(format!("If you do not need it, run `etcdctl member remove {:x}`.", member.id))
+}

@@ -1,0 +1,88 @@
+//! Problems of the members' data.
+
+use formats::{
+    alarm::Alarm,
+    divergence::{Position, Verdict},
+};
+
+use crate::{
+    etcd_cluster::{
+        names,
+        state::{
+            cluster::ClusterState,
+            quota::{is_nearly_full, mebibytes},
+            status::{alarm_source, raised},
+        },
+    },
+    name::NodeKey,
+    options::attribute_of,
+    symptom::{Kind, Symptom},
+};
+
+/// etcd keeps an alarm until it is disarmed, even after its cause is fixed.
+pub(super) fn alarms(state: &ClusterState<'_>) -> Vec<Symptom> {
+    let symptom = |(id, alarm): (u64, Alarm)| {
+        let (kind, detail) = match alarm {
+            Alarm::NoSpace => (
+                Kind::NoSpaceAlarm,
+                "The database has reached its quota, and the cluster rejects all writes except \
+                 deletions.",
+            ),
+            Alarm::Corrupt => (
+                Kind::CorruptAlarm,
+                "The members' data is inconsistent, and the cluster rejects writes.",
+            ),
+            Alarm::Other(_) => (Kind::OtherAlarm, "This provider does not know that alarm."),
+        };
+        let source = alarm_source(state, id);
+        Symptom::new(kind, format!("{source} raised the alarm {alarm}")).detail(detail)
+    };
+    raised(state).into_iter().map(symptom).collect()
+}
+
+/// An apply discards a member's data only after etcd's own alarm, so this is not drift.
+pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+    let member = state.member(key).filter(|etcd| !etcd.has_alarm(&Alarm::Corrupt))?;
+    let peers = state.statuses().filter(|etcd| etcd.cluster_id == member.cluster_id);
+    let all: Vec<Position> = peers.filter_map(|etcd| etcd.position).collect();
+    let voters = member.members.iter().filter(|entry| !entry.is_learner).count();
+    let (desired, own) = (state.desired, member.position?);
+    let (others, hint) = match own.verdict(&all, voters) {
+        Verdict::Consistent => return None,
+        Verdict::Behind => (
+            "another member",
+            "No majority shows which data is right. Delete none of it, and check again when all \
+             members respond."
+                .to_owned(),
+        ),
+        Verdict::Outvoted => (
+            "the majority",
+            format!(
+                "Run this as root on {}, then apply. The member rejoins with the data of the \
+                 others:\n  systemctl stop {} && {}",
+                desired.nodes[key].host,
+                names::unit(&desired.name, key),
+                state.located(key).paths(key).move_aside_command()
+            ),
+        ),
+    };
+    let text = format!("the data of {} has diverged from that of {others}", desired.label(key));
+    let revisions: Vec<String> = all.iter().map(|one| one.revision.to_string()).collect();
+    Some(Symptom::new(Kind::Divergence, text).hint(hint).detail(format!(
+        "The members have the revisions {}, which their raft indexes do not explain. Clients of \
+         this member read other data, and backups are taken from another one.",
+        revisions.join(", ")
+    )))
+}
+
+pub(super) fn full_database(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symptom> {
+    let (desired, bytes) = (state.desired, state.response(key)?.database_size_bytes);
+    is_nearly_full(desired, bytes).then(|| {
+        let (used, quota) = (mebibytes(bytes), mebibytes(desired.quota_bytes()));
+        let host = &desired.nodes[key].host;
+        let text = format!("the database on {host} uses {used} of its {quota} quota");
+        Symptom::new(Kind::DatabaseNearlyFull, text).at(attribute_of("quota-backend-bytes")).detail(
+            "When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.",
+        )
+    })
+}

@@ -1,0 +1,152 @@
+//! The problems of a CA (see [`crate::symptom`]).
+
+use model::Problems;
+
+use super::desired::{Desired, View};
+use crate::{
+    lifecycle::{on_hosts::OnHosts as _, symptoms},
+    observation::{facts::Fact, observed::Observed},
+    symptom::{Action, Kind, Symptom},
+};
+
+const DAY_MS: i64 = 24 * 3_600_000;
+
+/// How long before its expiry a CA has a problem. Distributing a new root takes weeks.
+const SOON_DAYS: i64 = 90;
+
+/// A plan gives notice of a necessary rotation earlier, without failing a health check for a year.
+const NOTICE_DAYS: i64 = 365;
+
+/// The root or the intermediate on one host.
+struct Expiry<'a> {
+    host: &'a str,
+    what: &'static str,
+    left_ms: i64,
+    /// A parent CA may sign for as little as a year, and signing again needs no rotation.
+    is_signed_by_parent: bool,
+}
+
+impl<'a> Expiry<'a> {
+    fn all(desired: &'a Desired, observed: &Observed) -> Vec<Self> {
+        let mut all = Vec::new();
+        for (key, node) in &desired.nodes {
+            let Some(host) = observed.host(key).filter(|host| host.now_ms != 0) else { continue };
+            let Some(ca) = &host.ca else { continue };
+            let has_parent =
+                !ca.request_pem.is_empty() && ca.intermediate_fingerprint != ca.root_fingerprint;
+            for (what, end_ms, is_signed_by_parent) in [
+                ("intermediate", ca.intermediate_not_after_ms, has_parent),
+                ("root", ca.root_not_after_ms, false),
+            ] {
+                let (host, left_ms) = (&node.host, end_ms - host.now_ms);
+                all.extend((end_ms != 0).then_some(Self {
+                    host,
+                    what,
+                    left_ms,
+                    is_signed_by_parent,
+                }));
+            }
+        }
+        all
+    }
+
+    fn days(&self) -> i64 {
+        self.left_ms / DAY_MS
+    }
+
+    fn symptom(self) -> Symptom {
+        let when = match self.left_ms {
+            ..=0 => "has expired".to_owned(),
+            _ => format!("expires in {} days", self.days()),
+        };
+        let symptom =
+            Symptom::new(Kind::CaExpires, format!("its {} on {} {when}", self.what, self.host));
+        if self.is_signed_by_parent {
+            return symptom.without_remedy().detail(
+                "Have intermediate_csr signed again by the parent CA, and set signed_chain to the \
+                 result. The key and the root stay the same, and no member restarts.",
+            );
+        }
+        symptom.detail(
+            "When it expires, every certificate that it signed becomes invalid and the members \
+             reject each other.",
+        )
+    }
+}
+
+pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+    let expiring = Expiry::all(desired, observed).into_iter().filter(|one| one.days() < SOON_DAYS);
+    let standbys = desired.nodes.iter().filter(|(key, _)| **key != desired.active);
+    let unreachable =
+        standbys.filter(|(key, _)| observed.host(key).is_none()).map(|(key, node)| {
+            let text = format!("the standby on {} is unreachable", desired.label(key));
+            Symptom::new(Kind::StandbyUnreachable, text).action(Action::CheckSsh(node.host.clone()))
+        });
+    expiring.map(Expiry::symptom).chain(unreachable).collect()
+}
+
+pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+    let drift = desired.drift(observed).into_iter();
+    let status = Some(desired.status(observed)).filter(|status| status != "ready");
+    let status = status.map(|status| match observed.hosts.get(&desired.active) {
+        Some(Fact::Known(_)) => Symptom::repairable(Kind::CaDown, status),
+        Some(Fact::Unknown(why)) => {
+            Symptom::new(Kind::HostsUnreachable, format!("{status} ({why})"))
+                .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
+        }
+        None => Symptom::new(Kind::HostsUnreachable, status),
+    });
+    drift.map(|sentence| Symptom::repairable(Kind::Drift, sentence)).chain(status).collect()
+}
+
+/// The warnings of a refresh.
+pub(super) fn warnings(view: &View, problems: &mut Problems) {
+    symptoms::warn(view, problems);
+    let mut later = Expiry::all(&view.desired, &view.observed);
+    later.retain(|one| (SOON_DAYS..NOTICE_DAYS).contains(&one.days()) && !one.is_signed_by_parent);
+    problems.extend(view.desired.warnings(later.into_iter().map(Expiry::symptom)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
+
+    #[test]
+    fn warns_a_year_before_the_ca_expires() {
+        const DAY_MS: i64 = 24 * 3_600_000;
+        let desired = read(&config());
+        let warn = |days: i64| {
+            let mut host = host(&desired);
+            host.now_ms = 1_700_000_000_000;
+            let ca = host.ca.as_mut().expect("a CA");
+            ca.root_not_after_ms = host.now_ms + 4000 * DAY_MS;
+            ca.intermediate_not_after_ms = host.now_ms + days * DAY_MS;
+            let mut problems = Problems::default();
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
+            let summaries = problems.0.into_iter().map(|problem| problem.summary);
+            summaries.collect::<Vec<_>>()
+        };
+        assert_eq!(warn(400), Vec::<String>::new());
+        assert_eq!(warn(300), ["CA main: its intermediate on 10.0.1.10 expires in 300 days"]);
+        assert_eq!(warn(-1), ["CA main: its intermediate on 10.0.1.10 has expired"]);
+    }
+
+    #[test]
+    fn an_overriding_drop_in_causes_a_warning_but_no_restart() {
+        let desired = read(&config());
+        let warn = |host| {
+            let mut problems = Problems::default();
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
+            problems.0.len()
+        };
+        let mut host = host(&desired);
+        assert_eq!(warn(host.clone()), 0);
+        let unit = host.units.get_mut("step-ca.service").expect("a unit");
+        unit.drop_ins = vec!["/etc/systemd/system/step-ca.service.d/a.conf".to_owned()];
+        unit.exec_start = vec!["/bin/sleep 1000".to_owned()];
+        unit.executable_sha256 = "other".to_owned();
+        assert_eq!(warn(host.clone()), 1);
+        assert_eq!(desired.drift(&observation_of(host)), Vec::<String>::new());
+    }
+}

@@ -1,0 +1,152 @@
+//! The one list of problems.
+//!
+//! If each report derived its own problems, they would disagree: the plan would warn about a full
+//! disk while `doctor` finds nothing. So a resource derives each problem once, as a [`Symptom`] of
+//! a [`Kind`], and the reports are views. For that disk:
+//!
+//! | View | Shows |
+//! |---|---|
+//! | The plan | [`Symptom::warning`], and the sentence in the `problems` attribute |
+//! | `status`, `etcd_status`, the HTML page | The severity and the sentence |
+//! | `doctor` | Those, and [`Symptom::advice`] |
+//! | Prometheus | The rule that the kind names |
+
+mod health;
+mod kind;
+
+use model::{Path, Problem};
+use serde::Serialize;
+
+pub use health::Health;
+pub use kind::{Alert, Definition, Kind, Place};
+
+/// One observed problem. Its JSON is part of the output of `status --json`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[must_use]
+pub struct Symptom {
+    /// The severity.
+    pub health: Health,
+    /// One line, without the resource's name and a final period.
+    pub sentence: String,
+    #[serde(skip)]
+    pub kind: Kind,
+    #[serde(skip)]
+    pub action: Option<Action>,
+    #[serde(skip)]
+    wording: Wording,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Wording {
+    path: Path,
+    summary: Option<String>,
+    detail: Option<String>,
+    hint: Option<String>,
+}
+
+/// The commands that `doctor` prints. They depend on the CLI and the SSH settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Review a plan and apply it.
+    PlanAndApply,
+    /// Follow the guide for recovery from quorum loss.
+    RecoverQuorum,
+    /// Follow the guide for a restore in place.
+    RestoreBackup,
+    /// End the drain of this host.
+    Resume(String),
+    /// Check that this host accepts SSH connections.
+    CheckSsh(String),
+    /// Run a command that changes nothing, as root on the configured `host` of a node.
+    Inspect { host: String, command: String },
+    /// Run a command that changes nothing on the controller.
+    Run(String),
+}
+
+/// The text may quote a host, and is printed to a terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+impl Symptom {
+    pub fn new(kind: Kind, sentence: impl AsRef<str>) -> Self {
+        let (health, sentence) = (kind.definition().health, printable(sentence.as_ref()));
+        Self { health, sentence, kind, action: None, wording: Wording::default() }
+    }
+
+    /// A problem that an apply repairs.
+    pub fn repairable(kind: Kind, sentence: impl AsRef<str>) -> Self {
+        Self::new(kind, sentence).action(Action::PlanAndApply)
+    }
+
+    /// Adds the cause or the consequence, which makes it a warning in the plan. Without one, the
+    /// plan shows it only in the attribute that its kind names.
+    pub(crate) fn detail(mut self, text: impl Into<String>) -> Self {
+        self.wording.detail = Some(text.into());
+        self
+    }
+
+    /// Sets the warning's summary, for a sentence that already contains the detail.
+    pub(crate) fn summary(mut self, text: String) -> Self {
+        self.wording.summary = Some(text);
+        self
+    }
+
+    /// States the kind's remedy with the names and commands of this case.
+    pub(crate) fn hint(mut self, text: impl Into<String>) -> Self {
+        self.wording.hint = Some(text.into());
+        self
+    }
+
+    /// Omits the remedy, which the sentence or another problem already has.
+    pub(crate) fn without_remedy(self) -> Self {
+        Self { action: None, ..self.hint("") }
+    }
+
+    /// The attribute that the warning points to.
+    pub(crate) fn at(mut self, path: impl Into<Path>) -> Self {
+        self.wording.path = path.into();
+        self
+    }
+
+    pub fn action(self, action: Action) -> Self {
+        Self { action: Some(action), ..self }
+    }
+
+    /// The same problem, with its subject in front of the sentence.
+    pub(crate) fn prefixed(&self, subject: &str) -> Self {
+        Self { sentence: format!("{subject}: {}", self.sentence), ..self.clone() }
+    }
+
+    fn remedy(&self) -> &str {
+        self.wording.hint.as_deref().unwrap_or_else(|| self.kind.definition().remedy)
+    }
+
+    /// The plan's view. `subject` is the resource, such as `Cluster k8s`.
+    pub(crate) fn warning(&self, subject: &str) -> Option<Problem> {
+        let Wording { path, summary, detail, .. } = self.wording.clone();
+        let summary = summary.unwrap_or_else(|| format!("{subject}: {}", self.sentence));
+        Some(Problem { path, ..Problem::warning(summary, detail?).with_hint(self.remedy()) })
+    }
+
+    /// The lines that `doctor` prints between the sentence and the action.
+    pub fn advice(&self) -> Vec<String> {
+        let detail = self.wording.detail.as_deref().filter(|_| self.wording.summary.is_none());
+        let remedy = self.action.is_none().then(|| self.remedy());
+        detail.into_iter().chain(remedy).flat_map(str::lines).map(printable).collect()
+    }
+}
+
+/// Sorts by descending severity and removes duplicates.
+pub(crate) fn sorted(mut problems: Vec<Symptom>) -> Vec<Symptom> {
+    problems.sort_by(|one, other| {
+        let worst = other.health.cmp(&one.health);
+        worst.then_with(|| one.sentence.cmp(&other.sentence))
+    });
+    problems.dedup();
+    problems
+}
+
+pub fn worst(problems: &[Symptom]) -> Health {
+    problems.iter().map(|problem| problem.health).max().unwrap_or_default()
+}

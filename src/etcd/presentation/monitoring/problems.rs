@@ -1,0 +1,43 @@
+//! The manual's page of all problems.
+
+use std::fmt::Write as _;
+
+use planner::symptom::{Alert, Definition, Kind, Place};
+
+const HEAD: &str = r#"---
+page_title: "Problems and alerts"
+subcategory: "Reference"
+description: |-
+  Every problem that the provider reports, with its severity, its remedy and its alert.
+---
+
+# Problems and alerts
+
+A plan, `status`, `doctor`, `etcd_status` and the HTML page report from this one list. "In" names
+the resource's attribute that has the problem, or the commands that alone report it. Only `drift`
+makes a plan non-empty. See [Monitor clusters](monitoring.md) for the commands and the alerts.
+
+| Problem | Severity | In | Remedy | Alert |
+|---|---|---|---|---|
+"#;
+
+/// Renders the page.
+pub fn problems() -> String {
+    let mut text = HEAD.to_owned();
+    for kind in Kind::ALL {
+        let Definition { title, health, place, remedy, alert } = kind.definition();
+        let place = match place {
+            Place::Drift => "`drift`",
+            Place::Status => "`status`",
+            Place::Problems => "`problems`",
+            Place::Commands => "Both commands",
+            Place::Doctor => "`doctor` only",
+        };
+        let alert = match alert {
+            Alert::Rules(names) => format!("`{}`", names.join("`, `")),
+            Alert::NoRule(why) => format!("None. {why}"),
+        };
+        let _ = writeln!(text, "| {title} | {health} | {place} | {remedy} | {alert} |");
+    }
+    text
+}

@@ -1,0 +1,67 @@
+//! Completes the status of what belongs to a cluster with calls that follow the observation.
+
+use host::{
+    proto::{ListBackupsRequest, ReadRbacRequest},
+    rpc,
+};
+use planner::{
+    etcd_backup_schedule, etcd_cluster, etcd_rbac,
+    etcd_status::Dependent,
+    observation::{facts::Authentication, observed::Observed},
+};
+
+use super::{
+    access::HostAccess,
+    resource::{Depth, Resource},
+};
+use crate::etcd_rbac::rules;
+
+/// The listing includes other schedules, which may run every minute for a week in between.
+const LISTED_BACKUPS: u32 = 12_000;
+
+/// Only `doctor` sends a request to the bucket.
+pub(super) async fn schedule(
+    access: &HostAccess,
+    (resource, observed): &(Resource, Observed),
+    desired: &etcd_backup_schedule::Desired,
+    depth: Depth<'_>,
+) -> Dependent {
+    let lists =
+        depth.diagnoses(&desired.cluster.name) && desired.is_enabled && desired.s3.is_some();
+    let schedule = desired.name.to_string();
+    let request = &ListBackupsRequest { schedule, in_bucket: true, limit: LISTED_BACKUPS };
+    let keys = desired.nodes.keys().filter(|key| lists && observed.host(key).is_some());
+    let calls =
+        keys.map(|key| (&resource.nodes[key.as_str()], rpc!(list_backups, request.clone())));
+    let calls = calls.collect();
+    let listing = access
+        .call_any("ListBackups", calls)
+        .await
+        .map(|response| Ok(response?.latest.into_iter().map(|backup| backup.path).collect()));
+    Dependent::backup_schedule(desired, observed, listing.as_ref())
+}
+
+/// `None` if the cluster is not known to have users. `configured` is its `etcd_rbac`, if a given
+/// state has one.
+pub(super) async fn users(
+    access: &HostAccess,
+    (resource, observed): &(Resource, Observed),
+    cluster: &etcd_cluster::Desired,
+    configured: Option<&etcd_rbac::Desired>,
+) -> Option<Dependent> {
+    let is = |state| {
+        let mut members = observed.hosts.values().filter_map(|host| host.known()?.etcd.as_ref());
+        members.any(|etcd| etcd.authentication == state)
+    };
+    if configured.is_none() && !is(Authentication::Disabled) {
+        return is(Authentication::Enabled).then(|| Dependent::users(None, None));
+    }
+    let calls = cluster.nodes.keys().filter(|key| observed.is_healthy(key)).map(|key| {
+        let request =
+            ReadRbacRequest { etcd: resource.request(key, Depth::Status).etcd.into_iter().next() };
+        (&resource.nodes[key.as_str()], rpc!(read_rbac, request))
+    });
+    let calls = calls.collect();
+    let response = access.call_any("ReadRbac", calls).await;
+    Some(Dependent::users(configured, response.map(|response| response.map(rules))))
+}
