@@ -23,13 +23,13 @@ failed='
   | [.Cause // "it could not be planned" | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
   | "\(.Name): \(($said[] | select(startswith("Error: "))) // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
 
-# For other units, report each status other than ready, each drift, and each problem of a Talos node. Otherwise report
+# For other units, report each status other than ready, each drift, and each problem of a resource or a Talos node. Otherwise report
 # unapplied changes.
 unwell='
   [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
   | [.checks[]? | select(.address.to_display == "check.nodes") | .instances[]?.problems[]?.message | split("\n")[1:][]] as $nodes
   | any(.resource_changes[]?; .change.actions - ["no-op", "read"] != []) as $changes
-  | [([$objects[].status? | strings | select(. != "ready")] | unique | sort_by(test("quorum") | not)[]), $objects[].drift[]?, $nodes[]] as $wrong
+  | [([$objects[].status? | strings | select(. != "ready")] | unique | sort_by(test("quorum") | not)[]), $objects[].drift[]?, ($objects[] | "\(.name?): \(.problems[]?)"), $nodes[]] as $wrong
   | select($changes or $wrong != [])
   | "\($unit): \($wrong[] // "its configuration was not applied"). \(if $changes then "Run" else "See" end): (cd \($unit) && terragrunt \(if $changes then "apply" else "plan" end))"'
 
