@@ -11,6 +11,7 @@ mod manual;
 mod migration;
 mod operations;
 mod pki;
+mod production;
 mod soak;
 mod takeover;
 mod transport;

@@ -5,12 +5,13 @@ use std::{
     fs,
     ops::{Deref, DerefMut},
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use lab::{Home, Host, HostSpec, Lab, Release, Spec};
 use serde_json::{Value as Json, json};
 
-use crate::{Workdir, cluster::Member};
+use crate::{Run, Workdir, cluster::Member};
 
 /// Hosts, and a working directory for the CLI.
 pub struct Site {
@@ -57,6 +58,14 @@ impl Site {
     /// The hosts.
     pub fn hosts(&self) -> &[Host] {
         self.lab.hosts()
+    }
+
+    /// Runs a command of the provider's binary, such as `status`, in the working directory.
+    pub fn tool(&self, arguments: &[&str]) -> Result<Run, Box<dyn Error>> {
+        let (mut command, first) = (Command::new(&self.provider.binary), &self.hosts()[0]);
+        command.current_dir(self.directory()).args(arguments).args(["--user", first.user()]);
+        command.arg("--identity").arg(first.private_key_file());
+        Ok(command.arg("--known-hosts").arg(first.known_hosts_file()).output()?.into())
     }
 
     /// Directory of release archives.

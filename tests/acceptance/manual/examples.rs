@@ -54,6 +54,10 @@ fn every_example_is_valid() -> Outcome {
         let text = fs::read_to_string(examples().join(name).join("main.tf"))?;
         configurations.push((name.to_owned(), text));
     }
+    let files = ["provider.tf", "variables.tf", "main.tf"].into_iter();
+    let texts = files.map(|name| fs::read_to_string(examples().join("production").join(name)));
+    configurations
+        .push(("production".to_owned(), texts.collect::<Result<Vec<_>, _>>()?.join("\n")));
     for entry in fs::read_dir(examples().join("resources"))?.flatten() {
         configurations.extend(of_resource(&entry.path())?);
     }
@@ -73,7 +77,8 @@ fn every_example_is_valid() -> Outcome {
     }
     // `soak::new_vms` validates the two files of that example, which need the Proxmox provider.
     let elsewhere = count(&examples().join("new-vms"))? + count(&examples().join("actions"))?;
-    let configured = count(&examples())? - 1 - elsewhere;
+    let joined = 2;
+    let configured = count(&examples())? - 1 - elsewhere - joined;
     assert_eq!(
         configurations.len(),
         configured,
