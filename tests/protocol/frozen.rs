@@ -61,7 +61,7 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
             repairs.any(|(_, repair)| text.contains(repair))
         };
         assert!(steps.iter().all(is_repair), "{name} v{version}: {steps:?}");
-        for reported in ["change_plan", "status", "generation", "problems"] {
+        for reported in ["change_plan", "status", "generation"] {
             if planned.get(reported) != lifecycle.stored.state.get(reported) {
                 planned.set(reported, lifecycle.stored.state.get(reported).clone());
             }

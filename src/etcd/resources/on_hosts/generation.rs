@@ -91,7 +91,6 @@ pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
         return;
     }
     planned.common_mut().generation = Attr::unknown();
-    planned.common_mut().problems = Attr::unknown();
 }
 
 /// Records a completed update on the hosts that have the resource, and moves their timers to this

@@ -348,6 +348,11 @@ fn stored<K: Kind>(
     }
     record::<K>(&mut values, desired, &observed, Observer::Apply { archives: ran.archives });
     values.common_mut().reports.clear_drift();
+    // An update observes less than the refresh before it, whose problems it therefore keeps.
+    let refreshed = &change.planned.common().problems;
+    if !refreshed.is_unknown() {
+        values.common_mut().problems.clone_from(refreshed);
+    }
     identity::present(values, observed.store(), diagnostics)
 }
 

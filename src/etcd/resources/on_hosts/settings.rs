@@ -39,7 +39,6 @@ pub(super) fn is_unchanged<M: Hosted>(prior: &M, planned: &M) -> bool {
     let mut state = with_settings(prior, planned);
     let (common, reported) = (state.common_mut(), planned.common());
     (common.reports, common.generation) = (reported.reports.clone(), reported.generation.clone());
-    common.problems.clone_from(&reported.problems);
     state == *planned
 }
 
