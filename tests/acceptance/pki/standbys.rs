@@ -99,6 +99,10 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     // This takes 13 s on an idle machine, of which 10 s are the timeout for the unreachable host.
     let _ = writeln!(io::stderr(), "another CA signs after {:?}", start_time.elapsed());
     renew(third)?;
+    // The refresh before the failover has recorded the outage.
+    let mut cluster = cluster;
+    let outage = format!("node 3 ({}) cannot reach the CA main", third.address());
+    cluster["problems"] = serde_json::json!([outage]);
     assert_eq!(site.state("etcd_cluster.demo")?, cluster);
     let now = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
     assert_eq!(now, started);

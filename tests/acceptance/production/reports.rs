@@ -16,9 +16,9 @@ const ROOTS: &str = "/etc/etcd/ssl/main-root_ca.crt";
 fn create_other_ca(production: &Production) -> Outcome {
     let name = production.site.state("etcd_cluster.k8s")?["cluster"]["client_name"].to_string();
     production.shell(&format!(
-        "cd /root; create='/opt/bin/step certificate create --no-password --insecure'
-         $create other other.crt other.key --profile root-ca
-         $create app guest.crt guest.key --ca other.crt --ca-key other.key --san {name}"
+        "cd /root; create() {{ /opt/bin/step certificate create \"$@\" --no-password --insecure; }}
+         create other other.crt other.key --profile root-ca
+         create app guest.crt guest.key --ca other.crt --ca-key other.key --san {name}"
     ))?;
     Ok(())
 }

@@ -104,7 +104,8 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     let first = certificate(&mut harness).await;
 
     assert_eq!(harness.root(&RENEW), "", "not due");
-    assert_eq!(certificate(&mut harness).await, first);
+    let tested = CertificateFact { renewal_error: Some(String::new()), ..first.clone() };
+    assert_eq!(certificate(&mut harness).await, tested, "only the dry run has passed");
     let renewed = format!("renewed {PATH}");
     force_renewal(&harness, 0, &renewed);
     let second = certificate(&mut harness).await;
