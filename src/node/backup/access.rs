@@ -3,10 +3,7 @@
 
 use std::{collections::BTreeSet, io, path::Path, time::Duration};
 
-use formats::{
-    backup::{Job, Manifest, Secrets, access::Rules},
-    name::Name,
-};
+use formats::backup::{Job, Manifest, Secrets, access::Rules};
 use store::database::Database;
 
 use super::{
@@ -21,7 +18,7 @@ use crate::{
     files::{bounded, root::Root},
     observe,
     proto::{ReadRulesRequest, ReadRulesResponse, SaveAccessResponse, failure::Kind},
-    state::ledger::Ledger,
+    state::ledger::{Ledger, schedule_of},
 };
 
 /// A member writes its changes to its file within this time by default (`backend-batch-interval`).
@@ -59,10 +56,7 @@ pub(crate) fn read_rules(
 /// Saves a change that was just made through this host, and any marker that is missing.
 pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccessResponse, Failed> {
     let (ledger, mut results) = (Ledger::current(root)?, Vec::new());
-    let names = ledger
-        .owners
-        .keys()
-        .filter_map(|owner| Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok());
+    let names = ledger.owners.keys().filter_map(|owner| schedule_of(owner));
     let jobs: Vec<_> = names
         .flat_map(|name| job::load(root, &name))
         .filter(|(job, _)| job.history().id == cluster_id && job.s3.is_some())

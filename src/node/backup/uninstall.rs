@@ -2,18 +2,14 @@
 
 use std::fs;
 
-use formats::{
-    backup::{delta::progress_file, log_file, metrics_file, record_file},
-    name::Name,
-};
+use formats::backup::{delta::progress_file, log_file, metrics_file, record_file};
 
 use super::rehearse;
-use crate::{failure::Failed, files::root::Root};
+use crate::{failure::Failed, files::root::Root, state::ledger::schedule_of};
 
 /// Removes the log, status and metrics of `owner`, if it is a backup schedule.
 pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
-    let name = owner.strip_prefix("etcd_backup_schedule/").and_then(|name| Name::parse(name).ok());
-    let Some(name) = name else { return Ok(()) };
+    let Some(name) = schedule_of(owner) else { return Ok(()) };
     rehearse::clean_up(root, &name);
     let log = log_file(&name);
     for path in

@@ -3,7 +3,6 @@
 use formats::{
     backup::{RECORD_FORMAT, Record, record_file},
     metrics::{CERTIFICATES_FILE, HELPER_FILE},
-    name::Name,
 };
 
 use crate::{
@@ -11,7 +10,7 @@ use crate::{
     files::{record, root::Root},
     proto::{FileQuery, InstallationFact, LoadedEdit, OwnerFact, UnitFact},
     state::{
-        ledger::{ItemKind, Ledger, SharedKind},
+        ledger::{ItemKind, Ledger, SharedKind, schedule_of},
         loaded, own_files,
     },
     system::unit,
@@ -40,7 +39,7 @@ pub(super) fn fact(root: &Root, ledger: &Ledger, name: &str, is_named: bool) -> 
 
 /// `None` unless the owner is a schedule whose latest backup is a local file.
 fn has_latest_backup(root: &Root, owner: &str) -> Option<bool> {
-    let name = Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok()?;
+    let name = schedule_of(owner)?;
     let record: Record = record::read(&root.at(&record_file(&name)), RECORD_FORMAT).ok()??;
     let snapshot = root.checked_path(&record.object).ok()?;
     let manifest = snapshot.with_extension("").with_extension("json");

@@ -11,7 +11,6 @@ use std::{
 use formats::{
     backup::{Job, job_file},
     member,
-    name::Name,
 };
 
 use super::v2_keys;
@@ -19,7 +18,7 @@ use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     proto::{EtcdProcess, ObserveResponse},
-    state::ledger::{Ledger, Ownership},
+    state::ledger::{Ledger, Ownership, schedule_of},
     system::{
         account,
         port::unit_of,
@@ -62,7 +61,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
 /// The clusters and CAs that the backup schedules on this host cover.
 fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
     let cluster = |owner: &String| {
-        let schedule = Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok()?;
+        let schedule = schedule_of(owner)?;
         let text = bounded::text(&root.at(&job_file(&schedule)))?;
         let job: Job = serde_json::from_str(&text).ok()?;
         Some(if job.ca_directory.is_some() {

@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 
+use formats::name::Name;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -32,6 +33,11 @@ const FILE: &str = "/var/lib/etcd-node/ledger.json";
 /// on the host could be repaired or removed.
 const COPY: &str = "/etc/etcd-node/ledger.json";
 const FORMAT: u32 = 1;
+
+/// The name of the backup schedule that an owner is, if it is one.
+pub(crate) fn schedule_of(owner: &str) -> Option<Name> {
+    Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok()
+}
 
 /// All owners on this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

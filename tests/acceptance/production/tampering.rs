@@ -86,7 +86,7 @@ impl Trial {
         let (production, site) = (&self.production, &self.production.site);
         let targets = batch.iter().map(|one| one.path.as_str()).collect::<Vec<_>>().join(" ");
         let depth = if batch[0].verb == Verb::Delete { "" } else { "--no-recursion" };
-        // The member keeps writing its data, so a copy of that must never be put back.
+        // The member keeps writing its data, so a copy of that must never be restored.
         production.shell(&format!(
             "tar -cPf {SAVED} --exclude '/srv/*' {depth} {targets} || [ $? = 1 ]"
         ))?;

@@ -114,7 +114,6 @@ mod tests {
 
     #[test]
     fn warns_a_year_before_the_ca_expires() {
-        const DAY_MS: i64 = 24 * 3_600_000;
         let desired = read(&config());
         let warn = |days: i64| {
             let mut host = host(&desired);

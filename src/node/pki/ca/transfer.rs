@@ -60,15 +60,10 @@ pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
     parts.filter_map(|(part, files)| Some((part.key().to_owned(), hash(files)?))).collect()
 }
 
-/// The relative paths and modes of all files of a CA.
-fn all() -> impl Iterator<Item = (&'static str, u32)> {
-    FILES.iter().copied()
-}
-
 /// Packs the CA into a tar archive. Missing files, such as an offline root key, are skipped.
 pub(crate) fn pack(place: &Path) -> Result<Secret, Failed> {
     let mut archive = tar::Builder::new(Vec::with_capacity(BUFFER_BYTES));
-    for (name, mode) in all() {
+    for (name, mode) in FILES {
         let path = place.join(name);
         let content = match bounded::read(&path) {
             Ok(content) => Secret::new(content.bytes),
@@ -123,7 +118,7 @@ pub(crate) fn place(
     let kept = kept(root, directory);
     let mut outcome = Outcome::NotNeeded;
     // ca.json is rendered on this host, and the ledger has its hash.
-    for (name, mode) in all().filter(|(name, _)| *name != super::CONFIGURATION) {
+    for (name, mode) in FILES.into_iter().filter(|(name, _)| *name != super::CONFIGURATION) {
         let (path, Some(content)) = (place.join(name), files.get(name)) else {
             continue;
         };
@@ -176,7 +171,7 @@ fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
     for entry in entries {
         let mut entry = entry.map_err(|error| broken(error.to_string()))?;
         let path = entry.path().map_err(|error| broken(error.to_string()))?;
-        let known = all().find(|(name, _)| Path::new(name) == path);
+        let known = FILES.into_iter().find(|(name, _)| Path::new(name) == path);
         let (name, _) = known
             .ok_or_else(|| broken(format!("it contains the unexpected file {}", path.display())))?;
         let mut content = Vec::with_capacity(

@@ -19,7 +19,7 @@ use crate::{
     },
     host::{
         loaded,
-        permissions::exposed,
+        managed::Managed,
         rendered_file::{RenderedFile, sha256},
     },
     name::NodeKey,
@@ -54,8 +54,7 @@ pub(super) fn written(
             found.extend(configuration(&file, fact, unit, bootstrapped, differences));
         }
         found.extend(
-            exposed(&file.path, fact, file.mode, file.user, file.group)
-                .map(|sentence| drifted(sentence, Remedy::Write)),
+            Managed::rendered(&file).access(fact).map(|sentence| drifted(sentence, Remedy::Write)),
         );
     }
     let mut left = defragmentation::unwanted(desired).into_iter();

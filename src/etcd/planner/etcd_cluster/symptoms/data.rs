@@ -6,13 +6,11 @@ use formats::{
 };
 
 use crate::{
-    etcd_cluster::{
-        names,
-        state::{
-            cluster::ClusterState,
-            quota::{is_nearly_full, mebibytes},
-            status::{alarm_source, raised},
-        },
+    etcd_cluster::state::{
+        cluster::ClusterState,
+        inputs::manifest::discard_command,
+        quota::{is_nearly_full, mebibytes},
+        status::{alarm_source, raised},
     },
     name::NodeKey,
     options::attribute_of,
@@ -59,10 +57,9 @@ pub(super) fn divergence(state: &ClusterState<'_>, key: &NodeKey) -> Option<Symp
             "the majority",
             format!(
                 "Run this as root on {}, then apply. The member rejoins with the data of the \
-                 others:\n  systemctl stop {} && {}",
+                 others:\n  {}",
                 desired.nodes[key].host,
-                names::unit(&desired.name, key),
-                state.located(key).paths(key).move_aside_command()
+                discard_command(&desired.name, key, &state.located(key).disks)
             ),
         ),
     };

@@ -92,7 +92,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
 
 /// Whether the cluster or one of its members is configured to admit clients without a certificate,
 /// and a member reports that authentication is disabled.
-pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
+fn is_open(state: &ClusterState<'_>) -> bool {
     let mut members = state.statuses();
     // After a failed apply, members may have the mode although the state does not.
     let has_mode = |key: &NodeKey| state.is_password_only(key) == Some(true);
@@ -124,32 +124,33 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
     if is_open(state) {
         let text = "authentication is disabled and clients need no certificate, so anyone can \
                     read and write all keys";
-        found.push(Symptom::new(Kind::Unprotected, text).at(ATTRIBUTE)
-            .summary(format!("Cluster {name} is unprotected: authentication is disabled")).detail(
-                format!(
-                    "Members do not ask for client certificates, so anyone who can reach port {} \
-                     can read and write all keys, and change users and roles.",
-                    desired.client_port
-                ),
-            )
-            .hint(format!(
-                "Apply the cluster's etcd_rbac now, which enables authentication again. If there \
-                 is none, remove {ATTRIBUTE} and apply. Afterwards, change every \
-                 password_version, and check the data and the member list.")));
+        let summary = format!("Cluster {name} is unprotected: authentication is disabled");
+        let detail = format!(
+            "Members do not ask for client certificates, so anyone who can reach port {} can read \
+             and write all keys, and change users and roles.",
+            desired.client_port
+        );
+        let hint = format!(
+            "Apply the cluster's etcd_rbac now, which enables authentication again. If there is \
+             none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and \
+             check the data and the member list."
+        );
+        let symptom = Symptom::new(Kind::Unprotected, text).at(ATTRIBUTE);
+        found.push(symptom.summary(summary).detail(detail).hint(hint));
     }
     for key in state.nodes().filter(|_| desired.is_password_only) {
         if let Some(why) = state.response(key).and_then(|etcd| etcd.permission.error()) {
             let text = format!("{} denies the provider access", desired.label(key));
-            found.push(Symptom::new(Kind::AccessDenied, text).at(ATTRIBUTE).detail(
-                    format!(
-                        "The member does not run with the key in {} ({why}).",
-                        desired.token_key_path(key)
-                    ),
-                )
-                .hint(format!(
-                    "If the plan reports that file as drift, apply it. If this warning remains, \
-                     run `systemctl restart {}` on the host, for one member at a time.",
-                    names::unit(name, key))));
+            let path = desired.token_key_path(key);
+            let detail = format!("The member does not run with the key in {path} ({why}).");
+            let hint = format!(
+                "If the plan reports that file as drift, apply it. If this warning remains, run \
+                 `systemctl restart {}` on the host, for one member at a time.",
+                names::unit(name, key)
+            );
+            found.push(
+                Symptom::new(Kind::AccessDenied, text).at(ATTRIBUTE).detail(detail).hint(hint),
+            );
         }
     }
     found
