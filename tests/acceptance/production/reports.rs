@@ -25,10 +25,11 @@ fn create_other_ca(production: &Production) -> Outcome {
 
 fn expect_loaded_root_is_dropped(production: &Production, afterwards: &str) -> Outcome {
     production.shell(&format!(
-        "cp {ROOTS} /root/roots; cat /root/other.crt >> {ROOTS}; systemctl restart etcd-k8s-1
-         {afterwards}"
+        "cp {ROOTS} /root/roots; cat /root/other.crt >> {ROOTS}; systemctl restart etcd-k8s-1"
     ))?;
+    // etcd's client listener can read the file after the unit has become ready.
     until("the other CA's client writes", || production.write_as("/root/guest").is_ok())?;
+    production.shell(afterwards)?;
     let apply = production.site.apply()?;
     apply.expect_ok();
     apply.expect_output(&format!("etcd-k8s-1.service has loaded an edited {ROOTS}"));
