@@ -114,6 +114,12 @@ fn information(args: &[&str]) -> Option<String> {
     Some(all.find_subcommand(name).cloned().unwrap_or(all).render_help().to_string())
 }
 
+/// An option in place of a name, as in `backup --now`, exits like any other invalid name.
+fn exit_code_of_invalid(args: &[&str]) -> u8 {
+    let as_names = args.iter().take(1).chain(&["--"]).chain(args.iter().skip(1));
+    if Command::try_parse_from(as_names).is_ok() { 1 } else { USAGE_ERROR }
+}
+
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -121,11 +127,11 @@ pub fn main() -> ExitCode {
     if let Some(text) = information(&args) {
         return finish(Ok(text));
     }
-    let command = match Command::try_parse_from(args) {
+    let command = match Command::try_parse_from(&args) {
         Ok(command) => command,
         Err(error) => {
             print_error(&format!("{}\n{MORE_HELP}", printable(&error.to_string())));
-            return ExitCode::from(USAGE_ERROR);
+            return ExitCode::from(exit_code_of_invalid(&args));
         }
     };
     let runtime =
@@ -259,7 +265,9 @@ mod tests {
             ("drain --wait 30", ErrorKind::ValueValidation),
         ] {
             assert_eq!(parse(line), Err(kind), "{line}");
+            assert_eq!(exit_code_of_invalid(&line.split(' ').collect::<Vec<_>>()), 64, "{line}");
         }
+        assert_eq!(exit_code_of_invalid(&["backup", "--now"]), 1);
     }
 
     #[test]
