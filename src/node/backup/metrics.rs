@@ -63,8 +63,9 @@ pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Faile
     if let Some(capacity) = record.capacity {
         add(
             "etcd_backup_directory_capacity",
-            "Number of backups of the latest size that fit in the local directory.",
-            capacity.cast_signed(),
+            "Number of backups of the latest size that fit in the local directory, beside those \
+             that the retention's tiers keep.",
+            capacity.cast_signed() - job.retention.older_count().cast_signed(),
         );
         add(
             "etcd_backup_retention_seconds",

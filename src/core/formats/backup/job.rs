@@ -248,13 +248,16 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// How many backups it keeps in the end, if one is taken at this interval. Tiers overlap, so
-    /// only the largest counts.
+    /// How many backups it keeps in the end, if one is taken at this interval.
     pub fn count(&self, interval_s: u64) -> u64 {
-        let Tiers { hourly, daily, weekly, monthly } = self.tiers;
         let recent = u64::from(self.days) * 86_400 / interval_s.max(1);
-        let older = hourly.max(daily).max(weekly).max(monthly);
-        (recent + older as u64).max(self.keep_last as u64)
+        (recent + self.older_count()).max(self.keep_last as u64)
+    }
+
+    /// How many backups it keeps beyond `days`. Tiers overlap, so only the largest counts.
+    pub fn older_count(&self) -> u64 {
+        let Tiers { hourly, daily, weekly, monthly } = self.tiers;
+        hourly.max(daily).max(weekly).max(monthly) as u64
     }
 }
 
