@@ -191,6 +191,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
 
     let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
     assert_eq!(night.code, 0, "nothing is left to do: {night}");
+    the_nightly_check_fails_for_a_drop_in(&site, &tree)?;
     a_shared_default_meets_one_member(&site, &tree)?;
 
     tree.set("ETCD_PROTECTED", "false");
@@ -206,6 +207,19 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let kept = first.root_text(&["ls", "/var/lib/etcd/deleted"])?;
     assert_eq!(kept.lines().count(), 3, "data is kept by default: {kept}");
     site.down()
+}
+
+/// The plan is empty and the status is `ready`, so only `problems` shows it.
+fn the_nightly_check_fails_for_a_drop_in(site: &Site, tree: &Tree) -> Outcome {
+    let (host, directory) = (&site.hosts()[0], "/etc/systemd/system/etcd-k8s-1.service.d");
+    let add = format!("mkdir {directory}; printf '[Service]\\nRestart=no' > {directory}/a.conf");
+    host.root_text(&["sh", "-ec", &add])?;
+    let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
+    assert_eq!(night.code, 2, "{night}");
+    let last = night.text.lines().last().unwrap_or_default();
+    assert!(last.contains("k8s: a drop-in overrides etcd-k8s-1.service"), "{night}");
+    host.root_text(&["rm", "-r", directory])?;
+    Ok(())
 }
 
 /// All clusters get an option that prevents etcd from starting.

@@ -1,6 +1,7 @@
 //! An unprivileged local user who can run processes, choose their names and listen on free ports.
 
 use lab::{HostSpec, Release};
+use property::assert_error;
 use tests::{Outcome, Site, cluster::until};
 
 /// Listens on etcd's port, under a process name that clears the operator's screen and prints other
@@ -41,7 +42,7 @@ fn a_local_user_cannot_inject_output_or_block_renewals() -> Outcome {
         "ls /var/lib/etcd/etcd-demo-1",
     ] {
         let argv = ["runuser", "-u", "eve", "--", "sh", "-ec", script];
-        assert!(host.root_text(&argv).is_err(), "{script}");
+        assert_error(host.root_text(&argv), "Permission denied");
     }
     for role in ["peer", "server", "client"] {
         let service = format!("step-renew-demo-{role}.service");

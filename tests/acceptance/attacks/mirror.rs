@@ -56,8 +56,7 @@ mod soak {
         assert_eq!(apply.code, 1, "{apply}");
         apply.expect_output(&format!("SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is", mirror.url()));
         for host in site.hosts() {
-            let laid_down = host.root_text(&["ls", "/opt/etcd"]);
-            assert!(laid_down.is_err(), "on {}", host.host_name());
+            host.root_text(&["test", "!", "-e", "/opt/etcd"])?;
         }
 
         // A user trusted the mirror once.

@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use lab::{Host, HostSpec, Release};
+use property::assert_error;
 use serde_json::json;
 use tests::{Outcome, Site};
 
@@ -124,7 +125,7 @@ mod soak {
             "mv /var/lib/etcd/etcd-demo-1 /var/lib/etcd/etcd-next-1",
             "touch /etc/etcd/ssl/x",
         ] {
-            assert!(attacker.does(script).is_err(), "{script}");
+            assert_error(attacker.does(script), "Permission denied");
         }
 
         // The attacker can make this apply fail, but the next one succeeds.

@@ -4,6 +4,7 @@ use lab::{
     Host, HostSpec, Release,
     bucket::{self, Bucket},
 };
+use property::assert_error;
 use tests::{Outcome, Site, page::code};
 
 use crate::backups::Age;
@@ -137,7 +138,7 @@ resource "etcd_step_ca" "main" {{
          -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth"
     );
     shell(first, &sibling)?;
-    assert!(put("sibling").is_err());
+    assert_error(put("sibling"), "deadline exceeded");
     put("/etc/etcd/ssl/etcd-demo-1-client")?;
     site.down()
 }
