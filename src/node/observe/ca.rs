@@ -46,6 +46,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
         let tested = ca::test_signing(&place).and_then(|()| ca::test_provisioner_key(&place));
         fact.trial_error = Some(tested.err().unwrap_or_default());
     }
+    fact.root_trial_error = ca::test_root_key(&place).map(|test| test.err().unwrap_or_default());
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);

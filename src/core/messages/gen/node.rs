@@ -977,6 +977,9 @@ pub struct CaFact {
     /// Whether the file that lists the consumers does not exist.
     #[prost(bool, tag = "63")]
     pub lacks_register: bool,
+    /// The error of a test signature with the root key; empty on success, and unset if it is offline.
+    #[prost(string, optional, tag = "64")]
+    pub root_trial_error: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, tag = "1")]
     pub directory: ::prost::alloc::string::String,
     #[prost(bool, tag = "2")]

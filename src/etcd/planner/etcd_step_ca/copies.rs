@@ -28,7 +28,10 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
         own.lacks_register
             && copies.iter().any(|other| other.parts == own.parts && !other.consumers.is_empty())
     };
-    complete.filter(|key| !of(key).is_some_and(has_lost_register)).min_by_key(|key| {
+    let needs_repair = |own: &CaFact| {
+        has_lost_register(own) || copies.iter().any(|other| has_better_root_key(other, own))
+    };
+    complete.filter(|key| !of(key).is_some_and(needs_repair)).min_by_key(|key| {
         let signs = observed.host(key).is_some_and(signs);
         // A node that went down while active still signs when it returns, but its consumer list is
         // stale.
@@ -37,13 +40,24 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
     })
 }
 
+/// Whether a copy from `other` repairs the root key of `own`, and rolls nothing else back.
+fn has_better_root_key(other: &CaFact, own: &CaFact) -> bool {
+    let is_kept = |(name, hash): (&String, &String)| {
+        other.parts.get(name).is_some_and(|copy| copy == hash || name == Part::RootKey.key())
+    };
+    own.root_key.has_failed()
+        && !other.root_key.has_failed()
+        && other.consumers == own.consumers
+        && own.parts.iter().all(is_kept)
+}
+
 /// The backup that the keys come from. It is used only while no observed node has them.
 pub fn backup_to_restore<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a str> {
     desired.restore.as_deref().filter(|_| source(desired, observed).is_none())
 }
 
 /// The CA on a host, if it can sign and has the root that clients trust.
-pub(super) fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
+pub(crate) fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     let root = desired.root_fingerprint.as_ref();
     host.ca.as_ref().filter(|ca| {
         !ca.root_fingerprint.is_empty()

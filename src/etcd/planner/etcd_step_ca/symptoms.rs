@@ -2,7 +2,10 @@
 
 use model::Problems;
 
-use super::desired::{Desired, View};
+use super::{
+    copies,
+    desired::{Desired, View},
+};
 use crate::{
     lifecycle::{on_hosts::OnHosts as _, symptoms},
     observation::{facts::Fact, observed::Observed},
@@ -82,7 +85,20 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
             let text = format!("the standby on {} is unreachable", desired.label(key));
             Symptom::new(Kind::StandbyUnreachable, text).action(Action::CheckSsh(node.host.clone()))
         });
-    expiring.map(Expiry::symptom).chain(unreachable).collect()
+    expiring
+        .map(Expiry::symptom)
+        .chain(unreachable)
+        .chain(damaged_root_key(desired, observed))
+        .collect()
+}
+
+/// If another node has an intact copy, this is drift instead.
+fn damaged_root_key(desired: &Desired, observed: &Observed) -> Option<Symptom> {
+    let key = copies::source(desired, observed)?;
+    let why = observed.host(key)?.ca.as_ref()?.root_key.error()?;
+    let text = format!("the root key on {} is damaged", desired.label(key));
+    let detail = format!("The CA still signs, but cannot renew its intermediate: {why}.");
+    Some(Symptom::new(Kind::RootKeyDamaged, text).detail(detail))
 }
 
 pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
@@ -129,6 +145,17 @@ mod tests {
         assert_eq!(warn(400), Vec::<String>::new());
         assert_eq!(warn(300), ["CA main: its intermediate on 10.0.1.10 expires in 300 days"]);
         assert_eq!(warn(-1), ["CA main: its intermediate on 10.0.1.10 has expired"]);
+    }
+
+    #[test]
+    fn the_only_root_key_is_reported_if_it_is_damaged() {
+        let desired = read(&config());
+        let mut host = host(&desired);
+        host.ca.as_mut().expect("a CA").root_key = "it is truncated".to_owned().into();
+        let observed = observation_of(host);
+        let problems = symptoms::attribute(&desired, &observed);
+        assert_eq!(problems, ["the root key on node 1 (10.0.1.10) is damaged"]);
+        assert_eq!((&*desired.status(&observed), desired.drift(&observed)), ("ready", vec![]));
     }
 
     #[test]

@@ -198,6 +198,10 @@ kinds! {
         "Before then, create a CA with a different name and set it as the issuer of the \
          clusters. They switch to it without downtime.",
         Rules(&["EtcdCaExpiresSoon"]);
+    RootKeyDamaged(Warning, Problems):
+        "The only copy of the CA's root key is damaged",
+        "Copy secrets/root_ca_key and secrets/root_password from an earlier backup of the CA.",
+        NoRule("No timer uses that key.");
     StandbyUnreachable(Warning, Problems):
         "A standby of the CA is unreachable",
         "Check the host. If it is lost, replace it in nodes.",

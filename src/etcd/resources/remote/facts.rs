@@ -335,6 +335,7 @@ fn ca(fact: proto::CaFact) -> CaFact {
         closed: fact.closed,
         parts: fact.parts.into_iter().collect(),
         signing: CheckResult::reported(fact.trial_error),
+        root_key: CheckResult::reported(fact.root_trial_error),
         intermediate_fingerprint: fact.intermediate_fingerprint,
         previous: fact.previous.map(previous_ca),
         request_pem: if fact.request_der.is_empty() {

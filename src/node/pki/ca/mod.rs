@@ -29,7 +29,7 @@ pub(crate) use permissions::{exposed, unreadable};
 pub(crate) use previous::{fact as previous_fact, retire as retire_previous};
 pub(crate) use response::Signed;
 pub(crate) use sign::{is_standby, sign, test_provisioner_key};
-pub(crate) use signing_key::test_signing;
+pub(crate) use signing_key::{test_root_key, test_signing};
 pub(crate) use transfer::{pack, parts, place, seal, test_archive};
 
 pub(crate) use formats::ca::{CONFIGURATION, INTERMEDIATE, ROOT};

@@ -45,12 +45,22 @@ const POINT_BYTES: usize = 65;
 /// Signs test data with the intermediate key and verifies it with the certificate. An
 /// unencrypted key is compared with the certificate. Other encrypted keys are not tested.
 pub(crate) fn test_signing(place: &Path) -> Result<(), String> {
+    test_pair(place, &INTERMEDIATE_PAIR)
+}
+
+/// The same for the root. `None` if its key or its password is kept offline.
+pub(crate) fn test_root_key(place: &Path) -> Option<Result<(), String>> {
+    let is_online =
+        [ROOT_PAIR.key, ROOT_PAIR.password].iter().all(|name| place.join(name).exists());
+    is_online.then(|| test_pair(place, &ROOT_PAIR))
+}
+
+fn test_pair(place: &Path, pair: &Pair) -> Result<(), String> {
     let read = |name| read(place, name);
-    let pair = INTERMEDIATE_PAIR;
     let certificate = read(pair.certificate)?;
     let certificate = std::str::from_utf8(certificate.expose()).unwrap_or_default();
     let (key, password) = (read(pair.key)?, read(pair.password)?);
-    signs(&pair, certificate, key.expose(), password.expose())
+    signs(pair, certificate, key.expose(), password.expose())
 }
 
 /// Like [`test_signing`], for the contents of a pair's files.

@@ -122,6 +122,9 @@ pub struct CaFact {
     /// A test signature with the intermediate.
     #[serde(default, rename = "trial_error")]
     pub signing: CheckResult,
+    /// A test signature with the root, unless its key is kept offline.
+    #[serde(default, skip_serializing_if = "CheckResult::has_no_error")]
+    pub root_key: CheckResult,
     /// SHA-256 of the intermediate in DER, hex. Empty in facts from older versions.
     #[serde(default)]
     pub intermediate_fingerprint: String,
