@@ -27,6 +27,9 @@ pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact 
         // The chain cannot be verified if the root file has the wrong fingerprint.
         if let Some(trusted) = trusted {
             let chain = bounded::read(&root.at(&query.path)).map_err(|error| error.to_string());
+            if let Ok(chain) = &chain {
+                fact.chain_not_after_ms = issuers_expiry_ms(&chain.bytes, Some(&trusted));
+            }
             let result = chain.and_then(|chain| verify_chain(&chain.bytes, &trusted));
             fact.chain_error = Some(result.err().unwrap_or_default());
         }
@@ -112,11 +115,7 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         blocks.last().map(|last| digest::bytes(last.contents())).unwrap_or_default();
     fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
-    let above = blocks[1..].iter().filter_map(|block| {
-        let (_, certificate) = X509Certificate::from_der(block.contents()).ok()?;
-        Some(certificate.validity().not_after.timestamp() * 1000)
-    });
-    fact.chain_not_after_ms = above.min().unwrap_or_default();
+    fact.chain_not_after_ms = issuers_expiry_ms(chain, None);
     fact.common_name = common_name(leaf.subject());
     if let Ok(Some(names)) = leaf.subject_alternative_name() {
         (fact.dns_names, fact.ip_addresses, _) = names_of(&names.value.general_names);
@@ -124,6 +123,22 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
     fact.key_matches = key
         .and_then(private_key)
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
+}
+
+/// The earliest expiry above the leaf of a PEM chain; 0 if it has no issuers.
+///
+/// A company may have cross-signed the CA whose self-signed certificate is the `trusted` root.
+/// Whoever trusts that root uses it instead, and ignores the rest of the chain.
+fn issuers_expiry_ms(chain: &[u8], trusted: Option<&[u8]>) -> i64 {
+    let blocks: Vec<Pem> = pem::blocks(chain).flatten().skip(1).collect();
+    let mut path: Vec<&[u8]> = blocks.iter().map(Pem::contents).collect();
+    if let Some(root) = trusted
+        && let Some(at) = path.iter().position(|der| is_same_ca(der, root))
+    {
+        path.splice(at.., [root]);
+    }
+    let issuers = path.into_iter().filter_map(|der| X509Certificate::from_der(der).ok());
+    issuers.map(|(_, one)| one.validity().not_after.timestamp() * 1000).min().unwrap_or_default()
 }
 
 /// The effective expiry: the earliest of the leaf and its issuers.
@@ -194,6 +209,23 @@ mod tests {
 
     const PATH: &str = "/etc/etcd/ssl/peer.crt";
     const ROOT: &str = "/etc/etcd/ssl/main-root_ca.crt";
+
+    #[test]
+    fn an_expired_cross_signature_does_not_count_under_the_self_signed_root() {
+        let key = KeyPair::generate().expect("a key");
+        let until = |year| {
+            let mut params = CertificateParams::default();
+            params.not_after = rcgen::date_time_ymd(year, 1, 1);
+            params
+        };
+        let (company_pem, company) = authority(None);
+        let root = until(2100).self_signed(&key).expect("a root");
+        let cross_signed = until(2000).signed_by(&key, &company).expect("an intermediate");
+        let chain = authority(None).0 + &cross_signed.pem();
+        let expiry_s = |root: &[u8]| issuers_expiry_ms(chain.as_bytes(), Some(root)) / 1000;
+        assert_eq!(expiry_s(root.der()), 4_102_444_800);
+        assert_eq!(expiry_s(&first_in_pem(&company_pem).expect("a root")), 946_684_800);
+    }
 
     /// A CA certificate and its issuer.
     fn authority(above: Option<&Issuer<'_, KeyPair>>) -> (String, Issuer<'static, KeyPair>) {

@@ -93,6 +93,11 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
     };
     let renewed = request_renewal(&due).await;
     let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
+    let mut offered = CertificateFact::default();
+    x509::describe(&mut offered, text.as_bytes(), None);
+    if !request.force && !helps(&due.before, &offered, clock::now_ms()) {
+        return Ok(Renewal::NotDue(due.before.clone()));
+    }
     let root = root.clone();
     let installed = blocking("renew", move || {
         replace_certificate(&request.path, &due, &text)?;
@@ -320,9 +325,20 @@ async fn learn_name(root: &Root, path: &str) {
     let _ = record::write(&named_path(root, &issuer.name), &named);
 }
 
-/// When two thirds of the lifetime have passed.
+/// When two thirds of the lifetime have passed, less up to a twentieth of it. The fingerprint,
+/// which differs with each serial number, chooses that share. Certificates from one apply
+/// therefore do not restart an application on all of its hosts in the same minutes.
 fn due_ms(present: &CertificateFact) -> i64 {
-    present.not_before_ms + (x509::expires_ms(present) - present.not_before_ms) / 3 * 2
+    let lifetime = x509::expires_ms(present) - present.not_before_ms;
+    let share = present.fingerprint.get(..4).and_then(|hex| i64::from_str_radix(hex, 16).ok());
+    present.not_before_ms + lifetime / 3 * 2 - lifetime / 20 * share.unwrap_or(0) / 0x1_0000
+}
+
+/// If only the intermediate is due, a certificate with the same one would be due again at once,
+/// and each replacement may restart an application.
+fn helps(present: &CertificateFact, offered: &CertificateFact, now_ms: i64) -> bool {
+    offered.chain_not_after_ms != present.chain_not_after_ms
+        || is_due(&CertificateFact { chain_not_after_ms: 0, ..present.clone() }, now_ms)
 }
 
 fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
@@ -497,5 +513,18 @@ mod tests {
         // The intermediate expires first.
         let signed_late = CertificateFact { chain_not_after_ms: 2_500, ..present };
         assert!(is_due(&signed_late, 2_000));
+        assert!(!helps(&signed_late, &signed_late, 2_600));
+        assert!(helps(&signed_late, &signed_late, 3_000), "the leaf itself is due");
+        let signed_again = CertificateFact { chain_not_after_ms: 9_000, ..signed_late.clone() };
+        assert!(helps(&signed_late, &signed_again, 2_600));
+    }
+
+    #[test]
+    fn certificates_of_the_same_age_are_due_at_different_times() {
+        let due = ["0000ab", "8000ab", "ffffab"].map(|fingerprint| {
+            let (fingerprint, not_after_ms) = (fingerprint.to_owned(), 60_000);
+            due_ms(&CertificateFact { fingerprint, not_after_ms, ..CertificateFact::default() })
+        });
+        assert_eq!(due, [40_000, 38_500, 37_001]);
     }
 }
