@@ -144,7 +144,11 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Sympt
             "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
             desired.label(key)
         );
-        Symptom::new(Kind::SlowDisk, sentence).action(inspect(desired, key, "iostat -x 5 2"))
+        Symptom::new(Kind::SlowDisk, sentence).action(inspect(
+            desired,
+            key,
+            "cat /proc/pressure/io",
+        ))
     })
 }
 

@@ -55,8 +55,8 @@ pub(super) fn warn_of_abandoned_keys(view: &View, problems: &mut Problems) {
         let detail = "If that host is still unreachable, the apply cannot remove them. Read access \
                       to its disk is enough to issue certificates that the CA's clusters accept.";
         problems.warning(Common::NODES, summary, detail).hint(
-            "Erase that disk. If you cannot, create a CA with a different name and set it as the \
-             issuer of the clusters.",
+            "Erase that disk. If you cannot, follow \"Rotate the CA\" in the guide \
+             \"Certificates\" after this apply.",
         );
     }
 }

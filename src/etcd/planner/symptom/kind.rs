@@ -92,7 +92,7 @@ kinds! {
         Rules(&["EtcdDataIsCorrupt"]);
     OtherAlarm(Critical, Status):
         "etcd has raised another alarm",
-        "Run `etcdctl alarm list` for details.",
+        "Run `etcd-node etcdctl CLUSTER -- alarm list` on a member's host.",
         NoRule("No supported version has one.");
     Divergence(Critical, Problems):
         "A member's data has diverged",
@@ -136,11 +136,11 @@ kinds! {
         NEEDS_CONFIGURATION;
     MemberUnhealthy(Warning, Status):
         "A member is unhealthy or unreachable",
-        "Apply. If its host is lost, replace it.",
+        "An apply starts a stopped member. If its host is lost, give its node another host.",
         Rules(&["EtcdMemberIsDown", "EtcdRestartsOften"]);
     Drained(Warning, Problems):
         "A host is drained",
-        "Reboot it, or run `etcd-node resume` there.",
+        "Reboot the drained host, or run `etcd-node resume` there.",
         Rules(&["EtcdMemberIsDown"]);
     UnmanagedMember(Warning, Status):
         "A member is not in `nodes`",
@@ -195,8 +195,8 @@ kinds! {
         NEEDS_CONFIGURATION;
     CaExpires(Warning, Problems):
         "The CA's root or intermediate expires within 90 days",
-        "Before then, create a CA with a different name and set it as the issuer of the \
-         clusters. They switch to it without downtime.",
+        "Before then, follow \"Rotate the CA\" in the guide \"Certificates\". It distributes the \
+         new root through trusted_roots first, so that no client is rejected.",
         Rules(&["EtcdCaExpiresSoon"]);
     RootKeyDamaged(Warning, Problems):
         "The only copy of the CA's root key is damaged",

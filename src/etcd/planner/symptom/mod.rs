@@ -118,7 +118,8 @@ impl Symptom {
         Self { sentence: format!("{subject}: {}", self.sentence), ..self.clone() }
     }
 
-    fn remedy(&self) -> &str {
+    /// What to do next; may be empty.
+    pub fn remedy(&self) -> &str {
         self.wording.hint.as_deref().unwrap_or_else(|| self.kind.definition().remedy)
     }
 
