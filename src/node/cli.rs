@@ -6,12 +6,12 @@ use std::{
     time::Duration,
 };
 
-use clap::{CommandFactory as _, Parser};
+use clap::{CommandFactory as _, Parser, error::ErrorKind};
 use formats::duration;
 
 use crate::{
     backup,
-    etcd::{defragment, drain, stop},
+    etcd::{defragment, drain, etcdctl, stop},
     files::{record::VERSION_LINE, root::Root},
     pki::{ca, renew},
     proxy, remove, server,
@@ -29,6 +29,13 @@ const USAGE_ERROR: u8 = 64;
 enum Command {
     /// List the managed resources on this host and their state
     Status,
+    /// Run etcdctl against a cluster's member on this host, with this host's client certificate
+    Etcdctl {
+        cluster: String,
+        /// The arguments of etcdctl
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Before a reboot: stop the members on this host, if their clusters can spare them
     Drain(Wait),
     /// The command of the unit that `drain` starts
@@ -69,8 +76,15 @@ enum Command {
     RecordStart { unit: String },
     /// Test a schedule's newest backup by restoring it into a temporary member
     Rehearse { name: String },
-    /// Remove a resource that `status` lists from this host, and move its data aside
-    Leave { owner: String, id: String },
+    /// Remove resources that `status` lists from this host, and move their data aside
+    Leave {
+        /// The name and the ID of each
+        #[arg(required = true, num_args = 2.., value_names = ["OWNER", "ID"])]
+        resources: Vec<String>,
+        /// The host was replaced: also remove their backup schedules, and a CA that lists consumers
+        #[arg(long)]
+        forgotten: bool,
+    },
     /// During an apply: connect a member to peers that have new addresses, each given as FROM=TO
     Proxy { address: String, routes: Vec<String> },
     /// Serve the provider on standard input and output
@@ -114,10 +128,19 @@ fn information(args: &[&str]) -> Option<String> {
     Some(all.find_subcommand(name).cloned().unwrap_or(all).render_help().to_string())
 }
 
+fn read_command(args: &[&str]) -> Result<Command, clap::Error> {
+    match Command::try_parse_from(args)? {
+        Command::Leave { resources, .. } if resources.len() % 2 == 1 => {
+            Err(clap::Error::raw(ErrorKind::TooFewValues, "each resource needs its ID"))
+        }
+        command => Ok(command),
+    }
+}
+
 /// An option in place of a name, as in `backup --now`, exits like any other invalid name.
 fn exit_code_of_invalid(args: &[&str]) -> u8 {
     let as_names = args.iter().take(1).chain(&["--"]).chain(args.iter().skip(1));
-    if Command::try_parse_from(as_names).is_ok() { 1 } else { USAGE_ERROR }
+    if read_command(&as_names.copied().collect::<Vec<_>>()).is_ok() { 1 } else { USAGE_ERROR }
 }
 
 /// Runs the command in the arguments of this process.
@@ -127,7 +150,7 @@ pub fn main() -> ExitCode {
     if let Some(text) = information(&args) {
         return finish(Ok(text));
     }
-    let command = match Command::try_parse_from(&args) {
+    let command = match read_command(&args) {
         Ok(command) => command,
         Err(error) => {
             print_error(&format!("{}\n{MORE_HELP}", printable(&error.to_string())));
@@ -167,7 +190,12 @@ async fn run(command: Command) -> Result<String, String> {
         }
         Command::RecordStart { unit } => record_start(unit).await,
         Command::Status => tokio::task::block_in_place(status::status),
-        Command::Leave { owner, id } => tokio::task::block_in_place(|| remove::leave(&owner, &id)),
+        Command::Etcdctl { cluster, arguments } => {
+            Err(etcdctl::run(&cluster, &arguments).with_hint())
+        }
+        Command::Leave { resources, forgotten } => {
+            tokio::task::block_in_place(|| remove::leave(&resources, forgotten))
+        }
     }
 }
 
@@ -207,7 +235,6 @@ fn print_error(why: &str) {
 
 #[cfg(test)]
 mod tests {
-    use clap::error::ErrorKind;
 
     use super::*;
 
@@ -220,7 +247,7 @@ mod tests {
     fn parse(line: &str) -> Result<Command, ErrorKind> {
         let args: Vec<&str> = line.split(' ').collect();
         assert_eq!(information(&args), None, "{line}");
-        Command::try_parse_from(args).map_err(|error| error.kind())
+        read_command(&args).map_err(|error| error.kind())
     }
 
     #[test]
@@ -242,7 +269,12 @@ mod tests {
             ("defragment a", Command::Defragment { configuration: a() }),
             ("stop a", Command::Stop { configuration: a() }),
             ("rehearse help", Command::Rehearse { name: "help".to_owned() }),
-            ("leave a b", Command::Leave { owner: a(), id: b() }),
+            ("leave a b", Command::Leave { resources: vec![a(), b()], forgotten: false }),
+            (
+                "leave a b c a --forgotten",
+                Command::Leave { resources: vec![a(), b(), c(), a()], forgotten: true },
+            ),
+            ("etcdctl a -- b c", Command::Etcdctl { cluster: a(), arguments: vec![b(), c()] }),
             ("proxy a", Command::Proxy { address: a(), routes: Vec::new() }),
             ("proxy a b c", Command::Proxy { address: a(), routes: vec![b(), c()] }),
             ("serve a", Command::Serve { nonce: a() }),
@@ -255,7 +287,9 @@ mod tests {
     fn refuses_incomplete_and_ambiguous_command_lines() {
         for (line, kind) in [
             ("renew --key k", ErrorKind::MissingRequiredArgument),
-            ("leave etcd_cluster/k8s", ErrorKind::MissingRequiredArgument),
+            ("leave etcd_cluster/k8s", ErrorKind::TooFewValues),
+            ("leave a b c", ErrorKind::TooFewValues),
+            ("leave --forgotten", ErrorKind::MissingRequiredArgument),
             ("serve a b", ErrorKind::UnknownArgument),
             ("resume k8s", ErrorKind::UnknownArgument),
             ("drain --wait 1m --help", ErrorKind::UnknownArgument),

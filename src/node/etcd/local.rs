@@ -1,11 +1,15 @@
 //! How a command that systemd runs finds the member on its host.
 
-use formats::member::{Placed, placed};
+use formats::{
+    configuration::Configuration,
+    member::{CONFIGURATION_SUFFIX, Placed, placed},
+};
 
 use crate::{
     failure::Failed,
     files::{bounded, root::Root},
-    proto::EtcdQuery,
+    proto::{EtcdQuery, failure::Kind},
+    state::ledger::{Ledger, Owner},
 };
 
 pub(super) fn read(root: &Root, configuration: &str) -> Result<Placed, String> {
@@ -26,4 +30,32 @@ pub(super) fn query(placed: &Placed) -> EtcdQuery {
         server_name: placed.server_name.clone(),
         ..EtcdQuery::default()
     }
+}
+
+/// The ledger, for a command that an operator runs.
+pub(super) fn ledger(root: &Root) -> Result<Ledger, Failed> {
+    if !rustix::process::geteuid().is_root() {
+        return Err(
+            Failed::new(Kind::PermissionDenied, "", "this command needs root").hint("Use sudo.")
+        );
+    }
+    Ledger::load(root)
+}
+
+/// A connection to the advertised URL. The member's certificate is valid for that even if it lacks
+/// the cluster's name, as after a takeover or a join.
+pub(super) fn advertised(root: &Root, owner: &Owner, configuration: &str) -> Option<EtcdQuery> {
+    let name = configuration.rsplit('/').next()?.strip_suffix(CONFIGURATION_SUFFIX)?;
+    let text = bounded::text(&root.at(configuration))?;
+    let options = Configuration::parse(&text);
+    let certificate = format!("/{name}-client.crt");
+    let stem =
+        owner.items.keys().find(|path| path.ends_with(&certificate))?.strip_suffix(".crt")?;
+    Some(EtcdQuery {
+        endpoint: options.get("advertise-client-urls")?.split(',').next()?.to_owned(),
+        ca_path: options.roots()?.to_owned(),
+        certificate_path: format!("{stem}.crt"),
+        key_path: format!("{stem}.key"),
+        ..EtcdQuery::default()
+    })
 }

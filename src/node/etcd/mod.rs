@@ -3,6 +3,7 @@
 pub(crate) mod defragment;
 pub(crate) mod download;
 pub(crate) mod drain;
+pub(crate) mod etcdctl;
 mod local;
 pub(crate) mod maintenance;
 pub(crate) mod membership;

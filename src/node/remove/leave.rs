@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use formats::backup::{JOB_FORMAT, Job, job_file, source_owner};
+
 use super::remove;
 use crate::{
     clock,
     failure::Failed,
-    files::root::Root,
+    files::{record, root::Root},
     pki::ca::Register,
     proto::{RemoveRequest, failure::Kind},
     state::{
-        ledger::{ItemKind, Ledger, Owner},
+        ledger::{ItemKind, Ledger, Owner, schedule_of},
         lock,
     },
 };
@@ -18,29 +20,62 @@ use crate::{
 /// The lock holder that other runs see.
 const OPERATOR: &str = "etcd-node leave on this host";
 
-/// Removes the resource `owner` with the ID `id` from this host, and moves its data aside. Returns
-/// a summary. Must be called from a blocking thread.
+/// Removes resources from this host, and moves their data aside. `words` has the owner name and the
+/// ID of each. Returns a summary. Must be called from a blocking thread.
 ///
-/// Fails if there is no such resource, an apply holds its lock, or something cannot be removed.
-pub(crate) fn leave(owner: &str, id: &str) -> Result<String, String> {
-    leave_at(&Root::host(), owner, id).map_err(|failed| format!("{failed}. {}", failed.0.hint))
+/// `is_forgotten` means that the provider no longer manages them here. Their backup schedules then
+/// leave too, a CA's list of consumers is outdated, and a resource may already have been removed.
+pub(crate) fn leave(words: &[String], is_forgotten: bool) -> Result<String, String> {
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    leave_at(&Root::host(), &words, is_forgotten)
+        .map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
 
-fn leave_at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
+/// Checks and locks all of them before it removes the first.
+fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
-    let known = ledger.owners.get(owner);
-    if known.is_none_or(|known| known.id != id) {
-        let here: Vec<String> =
-            ledger.owners.iter().map(|(name, owner)| format!("{name} {}", owner.id)).collect();
-        return Err(Failed::invalid(
-            owner,
-            format!("{owner} {id} is not on this host, which has: {}", here.join(", ")),
-        ));
+    let (mut named, mut summary) = (Vec::new(), Vec::new());
+    for &[owner, id] in words.as_chunks().0 {
+        match ledger.owners.get(owner) {
+            Some(known) if known.id == id => named.push(owner),
+            None if is_forgotten => summary.push(format!("{owner} is not on this host\n")),
+            _ => return Err(not_found(&ledger, owner, id)),
+        }
     }
-    if let Some(known) = known {
-        check_unused(root, owner, known)?;
+    let follows =
+        |name| is_forgotten && source(root, name).is_some_and(|one| named.contains(&&*one));
+    // The ledger sorts schedules and clients before their clusters and CAs.
+    let leaving =
+        ledger.owners.iter().filter(|(name, _)| named.contains(&name.as_str()) || follows(name));
+    let mut locked = Vec::new();
+    for (owner, known) in leaving {
+        if !is_forgotten {
+            check_unused(root, owner, known)?;
+        }
+        locked.push((owner, &known.id, lock::take(root, owner, OPERATOR, Duration::ZERO)?));
     }
-    let _lock = lock::take(root, owner, OPERATOR, Duration::ZERO)?;
+    for (owner, id, _lock) in locked {
+        summary.push(remove_one(root, owner, id)?);
+    }
+    Ok(summary.concat())
+}
+
+fn not_found(ledger: &Ledger, owner: &str, id: &str) -> Failed {
+    let here: Vec<String> =
+        ledger.owners.iter().map(|(name, owner)| format!("{name} {}", owner.id)).collect();
+    Failed::invalid(
+        owner,
+        format!("{owner} {id} is not on this host, which has: {}", here.join(", ")),
+    )
+}
+
+/// The owner that a backup schedule saves.
+fn source(root: &Root, owner: &str) -> Option<String> {
+    let job: Job = record::read(&root.at(&job_file(&schedule_of(owner)?)), JOB_FORMAT).ok()??;
+    Some(source_owner(&job.cluster, job.ca_directory.is_some()))
+}
+
+fn remove_one(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     let request = RemoveRequest {
         owner: owner.to_owned(),
         id: id.to_owned(),
@@ -64,10 +99,10 @@ fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
                 owner,
                 format!("{owner} has issued certificates to {}", names.join(", ")),
             )
-            .hint(format!(
+            .hint(
                 "They cannot be renewed without this CA. If it now runs on other hosts, or if all \
-                 of them use another CA, delete {directory}/consumers.json first."
-            )));
+                 of them use another CA, add --forgotten.",
+            ));
         }
     }
     Ok(())
@@ -75,7 +110,6 @@ fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
 
     use super::*;
     use crate::{
@@ -92,17 +126,22 @@ mod tests {
         put(&host, OWNER, items).expect("created");
         host.write(&format!("{DATA}/member/wal/0"), "data");
         let id = Ledger::load(host.root()).expect("a ledger").owners[OWNER].id.clone();
-        let refused = leave_at(host.root(), OWNER, "another").expect_err("another id");
+        let refused = leave_at(host.root(), &[OWNER, "another"], true).expect_err("another id");
         assert!(refused.0.message.contains(&id), "{refused}");
         assert!(host.exists("/etc/etcd/a.yaml"));
         host.write(
             &format!("{DATA}/consumers.json"),
             "{\"format\": 1, \"written_by\": \"test\", \"consumers\": {\"k8s\": \"1\"}}",
         );
-        let refused = leave_at(host.root(), OWNER, &id).expect_err("in use");
+        let refused = leave_at(host.root(), &[OWNER, &id], false).expect_err("in use");
         assert!(refused.0.message.contains("k8s"), "{refused}");
-        fs::remove_file(host.root().at(&format!("{DATA}/consumers.json"))).expect("removed");
-        let output = leave_at(host.root(), OWNER, &id).expect("removed");
+        put(&host, "etcd_cluster/b", vec![file("/etc/etcd/b.yaml", "text")]).expect("created");
+        let refused = leave_at(host.root(), &[OWNER, &id, "etcd_cluster/b", "wrong"], true);
+        assert!(refused.expect_err("another ID").0.message.contains("b wrong is not on"));
+        assert!(host.exists("/etc/etcd/a.yaml"), "nothing is removed unless all IDs match");
+        let output =
+            leave_at(host.root(), &["etcd_cluster/c", "1", OWNER, &id], true).expect("removed");
+        assert!(host.exists("/etc/etcd/b.yaml"));
         assert!(!host.exists("/etc/etcd/a.yaml"));
         let kept = output.lines().find_map(|line| line.strip_prefix("kept "));
         assert_eq!(host.read(&format!("{}/member/wal/0", kept.expect("data"))), "data");

@@ -130,6 +130,14 @@ impl Job {
     }
 }
 
+/// The owner in the ledger whose data is backed up under the name `cluster`.
+pub fn source_owner(cluster: &Name, is_ca: bool) -> String {
+    match cluster.as_str().strip_prefix("ca-") {
+        Some(ca) if is_ca => format!("etcd_step_ca/{ca}"),
+        _ => crate::member::owner(cluster),
+    }
+}
+
 /// The settings of point-in-time recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deltas {

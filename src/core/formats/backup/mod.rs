@@ -29,7 +29,7 @@ pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secr
 pub use history::{Fence, Lineage};
 pub use job::{
     Credentials, Deltas, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,
-    Retention, S3, Secrets, Tls,
+    Retention, S3, Secrets, Tls, source_owner,
 };
 pub use key::{BackupKey, ObservedKey};
 pub use listed::Listed;

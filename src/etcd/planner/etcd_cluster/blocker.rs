@@ -223,9 +223,9 @@ pub enum Obstacle {
 
     #[error(
         "the member list contains {member}, which is not a node of this cluster; if you do not \
-         need it, remove it with `etcdctl member remove {id:x}`"
+         need it, run `{etcdctl} member remove {id:x}` on a member's host"
     )]
-    UnmanagedMember { member: String, id: u64 },
+    UnmanagedMember { member: String, id: u64, etcdctl: String },
     #[error(
         "{0} is a learner on a host that was not observed, and etcd allows only one learner at a \
          time"

@@ -21,6 +21,11 @@ pub use crate::pki::renewal::TIMER_HELPER;
 
 pub use crate::lifecycle::on_hosts::leave_command;
 
+/// The start of a command that runs etcdctl on a member's host.
+pub(crate) fn etcdctl(cluster: &Name) -> String {
+    format!("sudo {TIMER_HELPER} etcdctl {cluster} --")
+}
+
 /// `etcd-<cluster>`, shortened if it is too long: the user of the members of a new cluster.
 pub fn user(cluster: &Name) -> String {
     system_user::shortened(format!("etcd-{cluster}"))

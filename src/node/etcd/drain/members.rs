@@ -2,17 +2,14 @@
 
 use std::time::Duration;
 
-use formats::{configuration::Configuration, member, name::Name, unit_state::UnitFileState};
+use formats::{member, name::Name, unit_state::UnitFileState};
 
 use crate::{
     etcd::local,
     failure::Failed,
-    files::{bounded, root::Root},
-    proto::{EtcdQuery, control_unit_request::Verb, failure::Kind},
-    state::{
-        ledger::{Ledger, Owner},
-        lock,
-    },
+    files::root::Root,
+    proto::{EtcdQuery, control_unit_request::Verb},
+    state::lock,
     system::unit,
 };
 
@@ -26,12 +23,7 @@ pub(super) struct Member {
 
 /// In the order of the clusters' names, which is the order in which all hosts take their leases.
 pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
-    if !rustix::process::geteuid().is_root() {
-        return Err(
-            Failed::new(Kind::PermissionDenied, "", "this command needs root").hint("Use sudo.")
-        );
-    }
-    let ledger = Ledger::load(root)?;
+    let ledger = local::ledger(root)?;
     let clusters = ledger.owners.iter().filter_map(|(name, owner)| {
         let cluster = member::cluster_of(name)?;
         let is_converged = !member::is_run_by_another_tool(&owner.manifest);
@@ -40,29 +32,12 @@ pub(super) fn all(root: &Root) -> Result<Vec<Member>, Failed> {
             let name = path.rsplit('/').next()?.strip_suffix(member::CONFIGURATION_SUFFIX)?;
             let placed = local::read(root, path).ok();
             let query = placed.as_ref().map(local::query);
-            Some((name.to_owned(), query.or_else(|| without_names(root, owner, name, path))?))
+            Some((name.to_owned(), query.or_else(|| local::advertised(root, owner, path))?))
         });
         let (name, query) = found.unzip();
         Some(Member { cluster, name: name.unwrap_or_default(), query })
     });
     Ok(clusters.collect())
-}
-
-/// After a takeover or a join, certificates may lack the cluster's name. They are valid for the
-/// advertised URLs.
-fn without_names(root: &Root, owner: &Owner, name: &str, configuration: &str) -> Option<EtcdQuery> {
-    let text = bounded::text(&root.at(configuration))?;
-    let options = Configuration::parse(&text);
-    let certificate = format!("/{name}-client.crt");
-    let stem =
-        owner.items.keys().find(|path| path.ends_with(&certificate))?.strip_suffix(".crt")?;
-    Some(EtcdQuery {
-        endpoint: options.get("advertise-client-urls")?.split(',').next()?.to_owned(),
-        ca_path: options.roots()?.to_owned(),
-        certificate_path: format!("{stem}.crt"),
-        key_path: format!("{stem}.key"),
-        ..EtcdQuery::default()
-    })
 }
 
 impl Member {

@@ -11,6 +11,7 @@ use crate::{
         blocker::{Blocker, Location, Obstacle},
         change::Desired,
         findings::{Findings, Remedy},
+        names,
         phases::{draft::Draft, members::move_leader::move_leader_first},
         render::files::files_to_join,
         state::{
@@ -245,7 +246,8 @@ fn obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
     }
     if let Some(unmanaged) = state.unknown_members().first() {
         let (member, id) = (label(unmanaged), unmanaged.id);
-        return Some(Obstacle::UnmanagedMember { member, id });
+        let etcdctl = names::etcdctl(&state.desired.name);
+        return Some(Obstacle::UnmanagedMember { member, id, etcdctl });
     }
     if let Some(obstacle) = resolution::obstacle(state) {
         return Some(Obstacle::Diagnosed(obstacle));
