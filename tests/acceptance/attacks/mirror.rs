@@ -76,8 +76,8 @@ mod soak {
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
         plan.expect_output(
-            "restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated \
-             meanwhile",
+            "restart nodes 1, 2, 3 one at a time (the leader last); the cluster \
+             keeps serving, unless another member fails",
         );
         site.apply()?.expect_ok();
         site.expect_no_change()?;

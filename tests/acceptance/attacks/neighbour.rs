@@ -67,7 +67,8 @@ resource "etcd_cluster" "neighbour" {
         plan.expect_output("restart nodes 1, 2, 3 one at a time");
         plan.expect_output(
             "restart nodes 1, 2, 3 one at a time (the leader last) as user etcd-demo, which takes \
-             ownership of its data and keys; 0 further failures",
+             ownership of its data and keys; the cluster \
+             keeps serving, unless another member fails",
         );
         site.apply()?.expect_ok();
         site.expect_no_change()?;

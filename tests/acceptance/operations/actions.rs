@@ -171,8 +171,8 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
         perform(&site, "etcd_reissue_certificates", &[announced])?;
         expect_all_changed(&issued, &certificates(&site)?);
         assert_eq!(starts(&site)?, started);
-        let announced = "- restart nodes 1, 2, 3 one at a time (the leader last); 0 further \
-                         failures tolerated meanwhile";
+        let announced = "- restart nodes 1, 2, 3 one at a time (the leader last); the cluster \
+             keeps serving, unless another member fails";
         perform(&site, "etcd_restart", &[announced, "Restart node 2;"])?;
         expect_all_changed(&started, &starts(&site)?);
         Ok(())

@@ -70,7 +70,8 @@ mod soak {
             let moved = site.apply()?;
             moved.expect_ok();
             moved.expect_output(
-                "remove node 2 from the cluster to move its data; 0 further failures",
+                "remove node 2 from the cluster to move its data; the cluster \
+             keeps serving, unless another member fails",
             );
             Ok(())
         })?;

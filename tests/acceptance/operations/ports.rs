@@ -40,8 +40,8 @@ mod soak {
         plan.expect_output("The client endpoints of cluster demo will change");
         plan.expect_output(":2480 as the peer URL of node 2");
         plan.expect_output(
-            "restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated \
-             meanwhile",
+            "restart nodes 1, 2, 3 one at a time (the leader last); the cluster \
+             keeps serving, unless another member fails",
         );
         let members = [1, 2, 3].map(|number| Member {
             port: 2479,

@@ -55,8 +55,8 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
     plan.expect_output(
-        "restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; 0 further failures \
-         tolerated meanwhile",
+        "restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; the cluster \
+             keeps serving, unless another member fails",
     );
     plan.expect_output("continue to etcd 3.6.16 in the same way");
     plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3");

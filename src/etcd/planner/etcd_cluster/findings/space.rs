@@ -138,10 +138,13 @@ mod tests {
         assert_eq!(
             defragments,
             [
-                "defragment the database of node 2; 0 further failures tolerated meanwhile",
-                "defragment the database of node 3; 0 further failures tolerated meanwhile",
+                "defragment the database of node 2; the cluster keeps serving, unless another \
+                 member fails",
+                "defragment the database of node 3; the cluster keeps serving, unless another \
+                 member fails",
                 "move leadership from node 1 to node 2",
-                "defragment the database of node 1; 0 further failures tolerated meanwhile",
+                "defragment the database of node 1; the cluster keeps serving, unless another \
+                 member fails",
             ]
         );
         etcd_mut(&mut observed, "2").database_size_bytes = 100 << 20;

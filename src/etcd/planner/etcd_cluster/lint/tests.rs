@@ -127,7 +127,8 @@ fn a_cluster_is_not_disrupted_during_creation() {
     let found = violations(new, vec![restart()]);
     assert_eq!(
         found,
-        ["restart node 1; 0 further failures tolerated meanwhile: the cluster has never had \
+        ["restart node 1; the cluster keeps serving, unless another member fails: the cluster \
+             has never had \
           quorum"]
     );
 }

@@ -189,13 +189,13 @@ mod tests {
         configured.options.set("snapshot-count", "20000");
         expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]]
         .assert_eq(&planned(&configured, &facts));

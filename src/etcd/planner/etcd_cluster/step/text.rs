@@ -42,6 +42,15 @@ impl fmt::Display for Step {
     }
 }
 
+impl Step {
+    /// How `status --watch` reports the restart with this `number`; `None` for other steps.
+    pub fn restarted(&self, number: usize, total: usize) -> Option<String> {
+        let Self::RestartMember { node, version, .. } = self else { return None };
+        let version = version.as_ref().map(|version| format!(" as etcd {version}"));
+        Some(format!("restarted node {node}{}, {number} of {total}", version.unwrap_or_default()))
+    }
+}
+
 fn sentence(step: &Step) -> String {
     match step {
         Step::PrepareHost { node } => format!("prepare the host of node {node}"),
@@ -209,7 +218,10 @@ fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
 fn meanwhile(tolerance: Option<usize>) -> String {
     match tolerance {
         None => "the cluster is unavailable meanwhile".to_owned(),
-        Some(1) => "1 further failure tolerated meanwhile".to_owned(),
-        Some(tolerance) => format!("{tolerance} further failures tolerated meanwhile"),
+        Some(0) => "the cluster keeps serving, unless another member fails".to_owned(),
+        Some(1) => "the cluster keeps serving, even if another member fails".to_owned(),
+        Some(tolerance) => {
+            format!("the cluster keeps serving, even if {tolerance} more members fail")
+        }
     }
 }

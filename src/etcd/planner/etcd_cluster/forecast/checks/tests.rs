@@ -55,8 +55,8 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let degraded = view(&desired(5), tuned(5), |observed| lose(observed, "5"));
     announces(
         &degraded,
-        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 0 further \
-         failures tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); the cluster \
+             keeps serving, unless another member fails",
     );
     assert_eq!(
         reported(&degraded),
@@ -65,8 +65,8 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let larger = view(&desired(7), tuned(7), |observed| lose(observed, "5"));
     announces(
         &larger,
-        "reconfigure and restart nodes 1, 2, 3, 4, 6, 7 one at a time (the leader last); 1 \
-         further failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4, 6, 7 one at a time (the leader last); the \
+         cluster keeps serving, even if another member fails",
     );
     assert_eq!(reported(&larger), [""; 0]);
 }
@@ -76,8 +76,8 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
     let repaired = view(&desired(5), tuned(5), |observed| stop(observed, "5"));
     announces(
         &repaired,
-        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 1 further \
-         failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); the \
+         cluster keeps serving, even if another member fails",
     );
     assert_eq!(reported(&repaired), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), |_| {})), [""; 0]);
@@ -131,7 +131,7 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
     let recovered = next(0, &|_| {});
     assert_eq!(
         recovered.steps[0].to_string(),
-        "restart node 2; 1 further failure tolerated meanwhile"
+        "restart node 2; the cluster keeps serving, even if another member fails"
     );
     let degraded = next(1, &|facts| lose(facts, "5"));
     assert_eq!(degraded.steps, []);

@@ -46,7 +46,7 @@ fn a_later_upgrade_hop_is_planned_by_the_table() {
         install etcd 3.7.3 on node 2
         install etcd 3.7.3 on node 3
         take a snapshot before changing to etcd 3.7.3, and store it on node 1
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; 0 further failures tolerated meanwhile"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; the cluster keeps serving, unless another member fails"#]]
     .assert_eq(&later_hops(&forecast));
     assert_eq!(forecast.blocked, []);
 }
@@ -232,6 +232,6 @@ fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
         add node 3 as a learner
         start node 3
         promote node 3 when it has caught up
-        reconfigure and restart nodes 1, 2 one at a time (the leader last); 0 further failures tolerated meanwhile"#]].assert_eq(&forecast.lines.join("\n"));
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster keeps serving, unless another member fails"#]].assert_eq(&forecast.lines.join("\n"));
     assert_eq!(forecast.blocked, []);
 }

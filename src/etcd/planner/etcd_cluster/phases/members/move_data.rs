@@ -120,20 +120,20 @@ mod tests {
             prepare the host of node 1
             prepare the host of node 2
             prepare the host of node 3
-            remove node 2 from the cluster to move its data; 0 further failures tolerated meanwhile
+            remove node 2 from the cluster to move its data; the cluster keeps serving, unless another member fails
             stop node 2, which is not in the member list
             move the data of node 2 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
             add node 2 as a learner
             start node 2
             promote node 2 when it has caught up
-            remove node 3 from the cluster to move its data; 0 further failures tolerated meanwhile
+            remove node 3 from the cluster to move its data; the cluster keeps serving, unless another member fails
             stop node 3, which is not in the member list
             move the data of node 3 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
             add node 3 as a learner
             start node 3
             promote node 3 when it has caught up
             move leadership from node 1 to node 2
-            remove node 1 from the cluster to move its data; 0 further failures tolerated meanwhile
+            remove node 1 from the cluster to move its data; the cluster keeps serving, unless another member fails
             stop node 1, which is not in the member list
             move the data of node 1 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
             add node 1 as a learner

@@ -127,10 +127,10 @@ mod tests {
             set https://10.0.2.12:2380 as the peer URL of node 2
             set https://10.0.2.13:2380 as the peer URL of node 3
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
         "]].assert_eq(&planned(&desired, &facts));
         lose(&mut facts, "1");

@@ -31,12 +31,12 @@ fn edit_configuration(desired: &Desired, facts: &mut Observed) {
 fn restarts_each_member_once_and_the_leader_last() {
     let (desired, facts) = three(Operation::Restart);
     expect![[r#"
-        restart node 2; 0 further failures tolerated meanwhile
+        restart node 2; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
-        restart node 3; 0 further failures tolerated meanwhile
+        restart node 3; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        restart node 1; 0 further failures tolerated meanwhile
+        restart node 1; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &facts));

@@ -54,10 +54,10 @@ mod tests {
         let owner = host_mut(&mut facts, "2").owner.as_mut().expect("an owner");
         owner.manifest = notes.manifest(&configured, &key("2"), Note::Started).to_json();
         expect![[r#"
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]]
         .assert_eq(&planned(&configured, &facts));

@@ -382,7 +382,8 @@ mod tests {
             rest[0],
             "take a snapshot before changing to etcd 3.5.35, and store it on node 1"
         );
-        let restart = "restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile";
+        let restart =
+            "restart node 2 as etcd 3.5.35; the cluster keeps serving, unless another member fails";
         let written =
             rest.iter().position(|step| step == "write configuration and units on node 2");
         assert_eq!(rest.iter().position(|step| step == restart), written.map(|at| at + 1));

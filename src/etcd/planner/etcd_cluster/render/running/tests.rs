@@ -27,12 +27,12 @@ fn moved() -> (Desired, Observed) {
 fn members_move_to_another_user_one_at_a_time() {
     let (configuration, mut observed) = moved();
     expect![[r#"
-        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
-        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&configuration, &observed));
@@ -46,10 +46,10 @@ fn members_move_to_another_user_one_at_a_time() {
         write configuration and units on node 2
         start node 2
         wait until node 2 is healthy
-        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 3
-        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&configuration, &observed));
@@ -61,12 +61,12 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     data_mut(&mut observed, "2").mode = 0o755;
     expect![[r#"
         prepare the host of node 2
-        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
-        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&configuration, &observed));
@@ -97,7 +97,7 @@ fn reports_and_completes_an_interrupted_user_change() {
         write configuration and units on node 2
         start node 2
         wait until node 2 is healthy
-        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
     "#]]
     .assert_eq(&planned(&configuration, &observed));

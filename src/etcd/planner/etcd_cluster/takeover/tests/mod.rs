@@ -128,12 +128,12 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         prepare(&desired, &mut observed, node);
     }
     expect![[r#"
-        take over node 2 from etcd-k8s-2.service with one restart; 0 further failures tolerated meanwhile
+        take over node 2 from etcd-k8s-2.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
-        take over node 3 from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        take over node 3 from etcd-k8s-3.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
@@ -142,10 +142,10 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     host_mut(&mut observed, "3").processes.get_or_insert_default().clear();
     silence(&mut observed, "3");
     expect![[r#"
-        take over node 3 from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        take over node 3 from etcd-k8s-3.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
@@ -155,7 +155,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         start node 3
         wait until node 3 is healthy
         move leadership from node 1 to node 2
-        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        take over node 1 from etcd-k8s-1.service with one restart; the cluster keeps serving, unless another member fails
         wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
@@ -184,14 +184,14 @@ fn unresponsive_member_is_repaired_before_the_takeover_continues() {
     host_mut(&mut damaged, "2").files.remove(&path);
     expect![[r#"
         write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
+        restart node 2; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
     "#]]
     .assert_eq(&until_takeover(&damaged));
     // The next wave finds an intact file, and the record of the pending restart.
     record_manifest(&desired, &mut observed, "2", Note::NeedsRestart);
     expect![[r#"
-        restart node 2; 0 further failures tolerated meanwhile
+        restart node 2; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
     "#]]
     .assert_eq(&until_takeover(&observed));
@@ -374,9 +374,9 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
     let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
         configure all members to present certificates from main
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster keeps serving, unless another member fails
         configure all members to accept only certificates from main
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster keeps serving, unless another member fails"#]]
     .assert_eq(&forecast(&own, &observed).steps.join("\n"));
     let trusts = |observed: &Observed| {
         let stages = stages_to_issuer(&ClusterState::new(&own, observed));

@@ -208,7 +208,7 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
         edited,
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             promote node 2 when it has caught up
         "#]],
     );
@@ -355,7 +355,7 @@ fn an_unmanaged_member_is_reported_and_blocks_joins() {
         3,
         moved,
         &expect![[r#"
-            blocked: node 2 (10.0.1.12) cannot join: the member list contains member 8e9e0032 (https://10.0.1.99:2380), which is not a node of this cluster; if you do not need it, remove it with `etcdctl member remove 8e9e0032`
+            blocked: node 2 (10.0.1.12) cannot join: the member list contains member 8e9e0032 (https://10.0.1.99:2380), which is not a node of this cluster; if you do not need it, run `sudo /opt/etcd-node/current/etcd-node etcdctl k8s -- member remove 8e9e0032` on a member's host
         "#]],
     );
 }

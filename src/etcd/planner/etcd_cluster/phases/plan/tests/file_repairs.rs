@@ -15,7 +15,7 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     );
     let restarted = expect![[r#"
         write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
+        restart node 2; the cluster keeps serving, unless another member fails
         wait until node 2 is healthy
     "#]];
     let read = |observed: &mut Observed| {
@@ -43,14 +43,14 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
         edited,
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -124,7 +124,7 @@ fn only_the_member_that_got_a_bad_option_is_repaired() {
         bad,
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
         "#]],
     );
@@ -151,12 +151,12 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
             install etcd 3.5.35 on node 1
             install etcd 3.5.35 on node 2
             install etcd 3.5.35 on node 3
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -176,14 +176,14 @@ fn units_wait_with_the_files_of_a_restart() {
         &expect![[r#"
             write configuration and units on node 2
             enable the unit and timers on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );

@@ -74,14 +74,14 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
         |_| {},
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -91,20 +91,20 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
         |observed| leads(observed, "3"),
         &expect![[r#"
             write configuration and units on node 1
-            restart node 1; 1 further failure tolerated meanwhile
+            restart node 1; the cluster keeps serving, even if another member fails
             wait until node 1 is healthy
             write configuration and units on node 2
-            restart node 2; 1 further failure tolerated meanwhile
+            restart node 2; the cluster keeps serving, even if another member fails
             wait until node 2 is healthy
             write configuration and units on node 4
-            restart node 4; 1 further failure tolerated meanwhile
+            restart node 4; the cluster keeps serving, even if another member fails
             wait until node 4 is healthy
             write configuration and units on node 5
-            restart node 5; 1 further failure tolerated meanwhile
+            restart node 5; the cluster keeps serving, even if another member fails
             wait until node 5 is healthy
             write configuration and units on node 3
             move leadership from node 3 to node 1
-            restart node 3; 1 further failure tolerated meanwhile
+            restart node 3; the cluster keeps serving, even if another member fails
             wait until node 3 is healthy
         "#]],
     );
@@ -139,8 +139,8 @@ fn the_forecast_does_not_depend_on_the_leader() {
     };
     assert_eq!(announced("1"), announced("3"));
     expect![
-        "reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further \
-         failures tolerated meanwhile"
+        "reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster \
+             keeps serving, unless another member fails"
     ]
     .assert_eq(&announced("2"));
 }
@@ -187,14 +187,14 @@ fn a_restart_waits_for_a_quorum() {
         |observed| silence(observed, "3"),
         &expect![[r#"
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -204,17 +204,17 @@ fn a_restart_waits_for_a_quorum() {
         |observed| lose(observed, "3"),
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             write configuration and units on node 4
-            restart node 4; 0 further failures tolerated meanwhile
+            restart node 4; the cluster keeps serving, unless another member fails
             wait until node 4 is healthy
             write configuration and units on node 5
-            restart node 5; 0 further failures tolerated meanwhile
+            restart node 5; the cluster keeps serving, unless another member fails
             wait until node 5 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -231,11 +231,11 @@ fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
             start node 2
             wait until node 2 is healthy
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 3
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -264,7 +264,7 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
             write configuration and units on node 2
             start node 3
             wait until nodes 1, 3 are healthy
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
         "#]],
     );
@@ -272,7 +272,7 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
         edited,
         &expect![[r#"
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
         "#]],
     );
@@ -290,7 +290,7 @@ fn announces_steps_that_become_safe_after_repairs() {
             start nodes 1, 3
             wait until nodes 1, 3 are healthy
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
         "#]],
     );
@@ -308,11 +308,11 @@ fn announces_steps_that_become_safe_after_repairs() {
             start node 2
             promote node 2 when it has caught up
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             write configuration and units on node 1
             move leadership from node 1 to node 3
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );

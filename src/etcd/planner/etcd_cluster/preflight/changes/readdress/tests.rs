@@ -77,16 +77,16 @@ fn members_change_ports_one_at_a_time() {
             prepare the host of node 3
             set https://10.0.1.12:2480 as the peer URL of node 2
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             set https://10.0.1.13:2480 as the peer URL of node 3
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             set https://10.0.1.11:2480 as the peer URL of node 1
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -107,20 +107,20 @@ fn certificates_get_new_names_right_before_their_member_is_restarted() {
             issue the server certificate of node 2
             set https://db2.example:2380 as the peer URL of node 2
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             issue the peer certificate of node 3
             issue the server certificate of node 3
             set https://db3.example:2380 as the peer URL of node 3
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             issue the peer certificate of node 1
             issue the server certificate of node 1
             set https://db1.example:2380 as the peer URL of node 1
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -164,16 +164,16 @@ fn interrupted_change_is_resumed_or_rolled_back() {
             prepare the host of node 1
             prepare the host of node 2
             prepare the host of node 3
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
             set https://10.0.1.13:2480 as the peer URL of node 3
             write configuration and units on node 3
-            restart node 3; 0 further failures tolerated meanwhile
+            restart node 3; the cluster keeps serving, unless another member fails
             wait until node 3 is healthy
             set https://10.0.1.11:2480 as the peer URL of node 1
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );
@@ -183,7 +183,7 @@ fn interrupted_change_is_resumed_or_rolled_back() {
         &expect![[r#"
             set https://10.0.1.12:2380 as the peer URL of node 2
             write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
+            restart node 2; the cluster keeps serving, unless another member fails
             wait until node 2 is healthy
         "#]],
     );
@@ -284,7 +284,7 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
             set https://10.0.1.11:2480 as the peer URL of node 1
             write configuration and units on node 1
             move leadership from node 1 to node 2
-            restart node 1; 0 further failures tolerated meanwhile
+            restart node 1; the cluster keeps serving, unless another member fails
             wait until node 1 is healthy
         "#]],
     );

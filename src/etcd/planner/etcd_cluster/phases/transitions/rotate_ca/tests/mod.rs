@@ -49,7 +49,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
     let facts = observed(&desired(3));
     expect![[r#"
         configure all members to trust both next and main
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster keeps serving, unless another member fails
         reissue all certificates from next, without a restart
         prepare the host of node 1
         issue the peer certificate of node 1
@@ -67,7 +67,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
         issue the client certificate of node 3
         write configuration and units on node 3
         configure all members to trust only next
-        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); the cluster keeps serving, unless another member fails"#]]
     .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
     let [prepared, issued, last] = &configurations(&ClusterState::new(&configured, &facts))[..]
