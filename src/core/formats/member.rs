@@ -30,6 +30,9 @@ pub const DRAIN_DROP_IN: &str = "zz-etcd-node-drain.conf";
 /// The helper that timers and operators run. It is not on the `PATH`.
 pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
 
+/// The `call` of a line in the audit log that is a step of an apply, in the plan's words.
+pub const STEP_CALL: &str = "Step";
+
 /// The end of the path of a member's configuration file.
 pub const CONFIGURATION_SUFFIX: &str = "-conf.yaml";
 

@@ -1,7 +1,7 @@
 //! Status reports for tests.
 
 use planner::etcd_status::{
-    Authority, Backup, Cluster, Expiry, Fleet, Health, Kind, Member, Symptom, Timestamp,
+    Authority, Backup, Cluster, Expiry, Fleet, Health, Kind, Member, Standby, Symptom, Timestamp,
 };
 
 pub(crate) const NOW: Timestamp = Timestamp(1_790_000_000_000);
@@ -120,6 +120,12 @@ pub(crate) fn fleet(clusters: Vec<Cluster>) -> Fleet {
         host: "10.0.1.10".to_owned(),
         consumers: Some(vec!["k8s".to_owned()]),
         expires_at: Some(Timestamp(NOW.0 + 3650 * DAY_MS)),
+        standbys: vec![Standby {
+            node: "2".to_owned(),
+            host: "10.0.1.11".to_owned(),
+            state: "ready",
+        }],
+        backups: Vec::new(),
         problems: Vec::new(),
     };
     Fleet::new(NOW, clusters, vec![authority], Vec::new())

@@ -59,14 +59,15 @@ fn header(fleet: &Fleet) -> Markup {
     let healthy: usize = clusters.iter().map(|cluster| cluster.healthy_members).sum();
     let members: usize = clusters.iter().map(|cluster| cluster.members.len()).sum();
     let bytes: u64 = clusters.iter().map(|cluster| cluster.database_bytes).sum();
-    let title = match fleet.health {
-        Health::Ready => "No problems found",
-        Health::Warning => "Available, with warnings",
-        Health::Unknown => "Health partly unknown",
-        Health::Critical => "Critical problems found",
-    };
+    let worst = fleet.headline();
+    let (health, title) = worst
+        .as_ref()
+        .map_or((Health::Ready, "No problems found"), |one| (one.health, &one.sentence));
     html! {
-        h1 class=(fleet.health) { (symbol(fleet.health)) " " (title) }
+        h1 class=(health) { (symbol(health)) " " (title) }
+        @if let Some(worst) = &worst {
+            p { (worst.remedy()) }
+        }
         p.quiet { "etcd status as of " (fleet.seen_at) }
         ul.totals {
             li { strong { (ready) " of " (clusters.len()) } "clusters ready" }

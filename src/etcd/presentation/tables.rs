@@ -61,16 +61,22 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
 
 pub(crate) fn authorities(fleet: &Fleet) -> Table {
     let row = |authority: &Authority| {
+        let standbys = authority.standbys.iter().map(|one| format!("{} ({})", one.host, one.state));
+        let last_backup = authority.backups.iter().filter_map(|backup| backup.verified_at).max();
+        // Only the host that took a backup has a record of it.
+        let without_backup = if authority.backups.is_empty() { "no schedule" } else { "unknown" };
         vec![
             Cell::Health(authority.health),
             authority.name.as_str().into(),
             authority.host.as_str().into(),
             text_or(authority.consumers.as_ref().map(|names| names.len().to_string()), "unknown"),
             text_or(authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)), "unknown"),
+            text_or(joined(&standbys.collect::<Vec<_>>()), "none"),
+            text_or(last_backup.map(|at| ago(at.0, fleet.seen_at.0)), without_backup),
         ]
     };
     Table {
-        columns: &["Health", "CA", "Host", "Consumers", "Expires"],
+        columns: &["Health", "CA", "Host", "Consumers", "Expires", "Standby", "Last backup"],
         rows: fleet.authorities.iter().map(row).collect(),
     }
 }

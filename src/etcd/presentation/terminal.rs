@@ -16,6 +16,12 @@ use crate::{
 
 const GUIDES: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides";
 
+/// The first lines of a report with a problem: the worst one, and what to do.
+pub fn headline(fleet: &Fleet) -> String {
+    let text = |worst: Symptom| format!("{}.\n{}", worst.sentence, worst.remedy());
+    fleet.headline().map_or_else(String::new, |worst| format!("{}\n\n", text(worst).trim_end()))
+}
+
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {
     let tables = [tables::clusters(fleet), tables::authorities(fleet)].into_iter();

@@ -2,17 +2,29 @@
 
 use std::time::Duration;
 
+use formats::member::STEP_CALL;
+
 use super::{call::panicked, service::Service};
 use crate::{
     failure::Failed,
     proto::{LockRequest, UnlockRequest},
-    state::{ledger, lock},
+    state::{audit_log, ledger, lock},
 };
 
 pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool, Failed> {
     let (root, held) = (service.root.clone(), service.held_locks());
-    let LockRequest { name, holder, wait_ms, token } = request;
+    let LockRequest { name, holder, wait_ms, token, steps } = request;
     let task = tokio::task::spawn_blocking(move || {
+        for subject in &steps {
+            let line = audit_log::Line {
+                operator: &holder,
+                call: STEP_CALL,
+                owner: &name,
+                subject,
+                outcome: "done",
+            };
+            audit_log::add(&root, &line);
+        }
         let wait = Duration::from_millis(wait_ms.into());
         held.take(&root, &name, &holder, &token, wait)
     });

@@ -269,6 +269,7 @@ async fn notices_a_host_that_is_cut_off_in_mid_call_and_comes_back_to_it() {
         holder: "test".into(),
         wait_ms,
         token: String::new(),
+        steps: Vec::new(),
     };
     let taken = holder.call("Lock", |mut client| async move { client.lock(lock(0)).await });
     taken.await.expect("the lock is free");

@@ -1195,6 +1195,9 @@ pub struct LockRequest {
     /// one process use different tokens.
     #[prost(string, tag = "4")]
     pub token: ::prost::alloc::string::String,
+    /// Steps that the holder has completed since its last request, for the audit log.
+    #[prost(string, repeated, tag = "5")]
+    pub steps: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use super::timestamp::Timestamp;
+use super::{dependent::Backup, timestamp::Timestamp};
 use crate::{
-    etcd_step_ca::Desired,
+    etcd_step_ca::{Desired, usable_ca},
     lifecycle::symptoms,
     observation::{facts::CaFact, observed::Observed},
     symptom::{Health, Symptom, worst},
@@ -28,8 +28,21 @@ pub struct Authority {
     /// When the root or the intermediate expires, whichever is first. `None` if the CA was not
     /// observed.
     pub expires_at: Option<Timestamp>,
+    /// The other nodes, sorted by key.
+    pub standbys: Vec<Standby>,
+    /// The latest backup of each enabled schedule.
+    pub backups: Vec<Backup>,
     /// Most severe first.
     pub problems: Vec<Symptom>,
+}
+
+/// A node that the CA can fail over to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Standby {
+    pub node: String,
+    pub host: String,
+    /// `ready`, `unreachable`, or `unusable` if it lacks working keys.
+    pub state: &'static str,
 }
 
 impl Authority {
@@ -39,8 +52,20 @@ impl Authority {
         let ca = host.and_then(|host| host.ca.as_ref());
         let ca = ca.filter(|ca| ca.present);
         let expires_ms = ca.map(|ca| ca.root_not_after_ms.min(ca.intermediate_not_after_ms));
+        let others = desired.nodes.iter().filter(|(key, _)| **key != desired.active);
+        let standbys = others.map(|(key, node)| Standby {
+            node: key.to_string(),
+            host: node.host.clone(),
+            state: match observed.host(key) {
+                None => "unreachable",
+                Some(host) if usable_ca(desired, host).is_some() => "ready",
+                Some(_) => "unusable",
+            },
+        });
         let problems = symptoms::all(desired, observed);
         Self {
+            standbys: standbys.collect(),
+            backups: Vec::new(),
             name: desired.name.to_string(),
             id: desired.id.clone(),
             health: worst(&problems),

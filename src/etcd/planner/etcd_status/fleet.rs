@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{authority::Authority, cluster::Cluster, timestamp::Timestamp};
-use crate::symptom::{Health, Symptom, worst};
+use crate::symptom::{Health, Kind, Symptom, worst};
 
 /// A complete status report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -34,6 +34,30 @@ impl Fleet {
         let health = health.chain(authorities.iter().map(|authority| authority.health));
         let health = health.chain([worst(&problems)]).max().unwrap_or_default();
         Self { health, seen_at, clusters, authorities, problems }
+    }
+
+    /// The worst known fact. Only an outage is worse than being one failure away from one.
+    pub fn headline(&self) -> Option<Symptom> {
+        let worst = self.all_problems().into_iter().next();
+        let is_critical = self.health == Health::Critical;
+        let exposed = self.clusters.iter().filter(|cluster| {
+            cluster.tolerated_failures == 0
+                && (1..cluster.members.len()).contains(&cluster.healthy_members)
+        });
+        let exposed: Vec<&Cluster> = exposed.collect();
+        let sentence = match exposed[..] {
+            _ if is_critical => return worst,
+            [] => return worst,
+            [one] => format!(
+                "{} tolerates no further failure: {} of {} members are healthy",
+                one.name,
+                one.healthy_members,
+                one.members.len()
+            ),
+            ref several => format!("{} clusters tolerate no further failure", several.len()),
+        };
+        let is_drained = exposed[0].problems.iter().any(|problem| problem.kind == Kind::Drained);
+        Some(Symptom::new(if is_drained { Kind::Drained } else { Kind::MemberUnhealthy }, sentence))
     }
 
     /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.

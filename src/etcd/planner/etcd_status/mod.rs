@@ -15,7 +15,7 @@ mod timestamp;
 pub mod units;
 
 pub use crate::symptom::{Action, Health, Kind, Symptom};
-pub use authority::Authority;
+pub use authority::{Authority, Standby};
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
 pub use dependent::{Backup, Check, Dependent, RecoveryPoint};

@@ -27,6 +27,7 @@ mod takeover;
 
 pub use config::Config;
 pub use copies::backup_to_restore;
+pub(crate) use copies::ca as usable_ca;
 pub use desired::Desired;
 pub use desired::View;
 pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};

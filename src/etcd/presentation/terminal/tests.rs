@@ -28,8 +28,8 @@ fn summary_lists_problems_below_the_tables_by_severity() {
         ready     k8s      3 of 3   1       3.5.35   21 MiB (1%)   none     729 days      25 min ago   none
         unknown   remote   0 of 3   none    unknown  unknown       none     unknown       none         none
 
-        HEALTH  CA    HOST       CONSUMERS  EXPIRES
-        ready   main  10.0.1.10  1          3650 days
+        HEALTH  CA    HOST       CONSUMERS  EXPIRES    STANDBY            LAST BACKUP
+        ready   main  10.0.1.10  1          3650 days  10.0.1.11 (ready)  no schedule
 
         critical  full: the database is full
         unknown   remote: no host is reachable
@@ -79,8 +79,10 @@ fn color_marks_only_the_health_and_keeps_the_alignment() {
 #[test]
 fn diagnosis_prints_the_commands_of_the_given_cli() {
     let ssh = |host: &str| format!("ssh ops@{host}");
-    let inspect =
-        Action::Inspect { host: "10.0.1.11".to_owned(), command: "iostat -x 5 2".to_owned() };
+    let inspect = Action::Inspect {
+        host: "10.0.1.11".to_owned(),
+        command: "cat /proc/pressure/io".to_owned(),
+    };
     let findings = [
         (Health::Critical, "quorum is lost", Some(Action::RecoverQuorum)),
         (Health::Warning, "a unit is stopped", Some(Action::PlanAndApply)),
@@ -103,7 +105,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
         warning   a host is down
                     ssh ops@10.0.1.13 uptime
         warning   a disk is slow
-                    ssh ops@10.0.1.11 sudo iostat -x 5 2
+                    ssh ops@10.0.1.11 sudo cat /proc/pressure/io
         warning   a file was edited
                     Review a plan, and apply it.
 

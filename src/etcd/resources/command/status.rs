@@ -60,7 +60,7 @@ pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
                 break Output { text, exit_code };
             }
             // A closed pipe ends the watch.
-            if redraw(&text, &survey.recent_operations).is_err() {
+            if redraw(&text, &survey.recent_steps).is_err() {
                 break Output::default();
             }
             tokio::time::sleep(WATCH_INTERVAL).await;
@@ -185,8 +185,10 @@ fn render(arguments: &StatusArguments, fleet: &Fleet) -> Result<String, serde_js
     Ok(match (&arguments.clusters[..], &fleet.clusters[..]) {
         _ if arguments.json => serde_json::to_string_pretty(fleet)? + "\n",
         _ if arguments.html => html::page(fleet),
-        ([_], [cluster]) => terminal::cluster(cluster, fleet.seen_at, style()),
-        _ => terminal::summary(fleet, style()),
+        ([_], [cluster]) => {
+            terminal::headline(fleet) + &terminal::cluster(cluster, fleet.seen_at, style())
+        }
+        _ => terminal::headline(fleet) + &terminal::summary(fleet, style()),
     })
 }
 

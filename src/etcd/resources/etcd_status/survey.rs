@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use formats::member::STEP_CALL;
 use futures::future::join_all;
 use host::{
     SshTarget,
     proto::{ObserveRequest, OwnerFact},
 };
 use planner::{
+    etcd_backup_schedule::ca_subject,
     etcd_status::{
         Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, Timestamp, diagnose,
     },
@@ -27,8 +29,11 @@ use super::{
 };
 use crate::{clock::now_ms, recorded::Recorded, remote::facts};
 
-/// The number of recent operations that `status --watch` shows.
-const RECENT_OPERATIONS: u32 = 8;
+/// The number of recent steps that `status --watch` shows.
+const RECENT_STEPS: usize = 8;
+
+/// Most lines of an audit log are calls to the helper.
+const LOG_LINES: u32 = 100;
 
 /// The result of observing a [`Scope`].
 pub(crate) struct Survey {
@@ -36,8 +41,8 @@ pub(crate) struct Survey {
     /// Each with the ID of its cluster.
     dependents: Vec<(String, Dependent)>,
     unreachable_hosts: Vec<Symptom>,
-    /// The latest lines of the hosts' operation logs, oldest first.
-    pub(crate) recent_operations: Vec<String>,
+    /// The latest steps of applies, oldest first.
+    pub(crate) recent_steps: Vec<String>,
 }
 
 impl Survey {
@@ -46,7 +51,7 @@ impl Survey {
         let nodes = scope.resources.iter().flat_map(|resource| resource.nodes.values());
         let request = ObserveRequest {
             whole_ledger: true,
-            log_lines: RECENT_OPERATIONS,
+            log_lines: LOG_LINES,
             ..ObserveRequest::default()
         };
         let ledgers = access.observe_all(nodes.chain(&scope.hosts), &request).await;
@@ -65,7 +70,7 @@ impl Survey {
             dependents: join_all(dependents).await.into_iter().flatten().collect(),
             resources,
             unreachable_hosts: access.unreachable(&scope.hosts, &ledgers),
-            recent_operations: recent_operations(&ledgers),
+            recent_steps: recent_steps(&ledgers),
         }
     }
 
@@ -77,7 +82,13 @@ impl Survey {
                 Desired::Cluster(desired) => {
                     clusters.push(Cluster::new(desired, observed, &self.dependents(&desired.id)));
                 }
-                Desired::Authority(desired) => authorities.push(Authority::new(desired, observed)),
+                Desired::Authority(desired) => {
+                    let id =
+                        ca_subject(&desired.issuer()).and_then(|(_, id)| id).unwrap_or_default();
+                    let backups =
+                        self.dependents(&id).into_iter().filter_map(|one| one.backup).collect();
+                    authorities.push(Authority { backups, ..Authority::new(desired, observed) });
+                }
                 Desired::Schedule(_) | Desired::Client(_) => {}
             }
         }
@@ -253,24 +264,16 @@ async fn observe(
     facts.into_iter().map(|facts| Observed::during(facts, started_ms..=now_ms())).collect()
 }
 
-fn recent_operations(ledgers: &HostResults) -> Vec<String> {
-    // Each line starts with its timestamp, so the set is in chronological order.
-    let mut lines = BTreeSet::new();
-    for (target, result) in ledgers {
-        for line in result.iter().flat_map(|host| &host.log) {
-            let line: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
-            let field = |name: &str| line[name].as_str().map(host::shown).unwrap_or_default();
-            lines.insert(format!(
-                "{}  {}  {}: {} {}, {}",
-                field("time"),
-                target.host,
-                field("owner"),
-                field("call"),
-                field("subject"),
-                field("outcome")
-            ));
-        }
-    }
-    let surplus = lines.len().saturating_sub(RECENT_OPERATIONS as usize);
-    lines.into_iter().skip(surplus).collect()
+fn recent_steps(ledgers: &HostResults) -> Vec<String> {
+    let lines = ledgers.values().flatten().flat_map(|host| &host.log);
+    let step = |line: &String| {
+        let line: serde_json::Value = serde_json::from_str(line).ok()?;
+        let field = |name: &str| line[name].as_str().map(host::shown).unwrap_or_default();
+        (line["call"] == STEP_CALL).then(|| ["time", "owner", "subject"].map(field))
+    };
+    let mut steps: Vec<_> = lines.filter_map(step).collect();
+    // The sort is stable, so the steps of one second keep their order.
+    steps.sort_by(|one, other| one[..2].cmp(&other[..2]));
+    let latest = steps.iter().skip(steps.len().saturating_sub(RECENT_STEPS));
+    latest.map(|[time, owner, step]| format!("{time}  {owner}: {step}")).collect()
 }

@@ -307,7 +307,7 @@ impl Work for CaWork<'_> {
     }
 
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
-        match step {
+        let ensure = match step {
             Step::PrepareHost { node } => self.prepare(node, step).await,
             Step::InstallBinaries { node } => self.install(node).await,
             Step::Initialise { node }
@@ -332,7 +332,9 @@ impl Work for CaWork<'_> {
             Step::AwaitHealthy { node } => self.healthy(node).await,
             Step::Activate { node } | Step::StandBy { node } => self.set_role(node, step).await,
             Step::ClaimCreation { node } => self.job.claim(node).await,
-        }
+        }?;
+        self.job.locked.log_done(step, ensure);
+        Ok(ensure)
     }
 
     fn lane(&self, step: &Step) -> String {

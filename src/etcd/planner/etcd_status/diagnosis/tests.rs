@@ -54,7 +54,7 @@ fn each_finding_has_its_action() {
         warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP ports 2380 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.
           None
         warning: node 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
-          Some(Inspect { host: "10.0.1.11", command: "iostat -x 5 2" })
+          Some(Inspect { host: "10.0.1.11", command: "cat /proc/pressure/io" })
         warning: the clock skew between the hosts is 1 min; node 1 (10.0.1.11) is ahead
           Some(Inspect { host: "10.0.1.11", command: "timedatectl timesync-status" })"#]].assert_eq(&findings);
 }
@@ -107,6 +107,8 @@ fn a_stopped_ca_comes_before_its_symptom_and_is_no_firewall() {
     host_mut(&mut observed, "1").ca_connection =
         CheckResult::Failed("connection refused".to_owned());
     let ca = Authority {
+        standbys: Vec::new(),
+        backups: Vec::new(),
         name: "main".to_owned(),
         id: String::new(),
         health: Health::Critical,

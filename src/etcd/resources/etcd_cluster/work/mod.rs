@@ -210,6 +210,7 @@ impl Work for ClusterWork<'_> {
         }
         held(&self.run).follow(self.desired, &observed, &plan);
         self.take(observed);
+        self.steps.expect(&plan.steps);
         // Before the wave, whose steps write manifests concurrently.
         for step in &wave {
             self.note_before(step).await?;
@@ -224,7 +225,7 @@ impl Work for ClusterWork<'_> {
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
         self.steps.start(step);
         let ensure = self.run_step(step).await?;
-        self.steps.complete(step);
+        self.steps.complete(step, ensure, self.job.locked);
         held(&self.run).complete(step);
         if ensure != Ensure::NotNeeded {
             *held(&self.changed) = Some(Instant::now());

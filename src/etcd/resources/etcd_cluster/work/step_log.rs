@@ -1,17 +1,21 @@
-//! The steps that are running, whose first attempt an action reports.
+//! The progress of a change, for an action and for `status --watch`.
 
 use std::sync::Mutex;
 
 use formats::mutex::held;
 use planner::etcd_cluster::Step;
-use runtime::diagnostics::sentence;
+use runtime::{diagnostics::sentence, executor::Ensure};
 use tf_plugin::provider::Progress;
+
+use crate::remote::session::Locked;
 
 #[derive(Default)]
 pub(super) struct StepLog<'a> {
     /// Only an action can report progress.
     pub(super) progress: Option<&'a Progress>,
     running: Mutex<Vec<Step>>,
+    /// The completed restarts, and their expected total.
+    restarts: Mutex<(usize, usize)>,
 }
 
 impl StepLog<'_> {
@@ -26,7 +30,21 @@ impl StepLog<'_> {
         }
     }
 
-    pub(super) fn complete(&self, step: &Step) {
+    pub(super) fn expect(&self, left: &[Step]) {
+        let (done, total) = &mut *held(&self.restarts);
+        *total =
+            *done + left.iter().filter(|step| matches!(step, Step::RestartMember { .. })).count();
+    }
+
+    pub(super) fn complete(&self, step: &Step, ensure: Ensure, locked: &Locked<'_>) {
         held(&self.running).retain(|other| other != step);
+        let (done, total) = &mut *held(&self.restarts);
+        match step.restarted(*done + 1, *total) {
+            Some(sentence) => {
+                *done += 1;
+                locked.log(sentence);
+            }
+            None => locked.log_done(step, ensure),
+        }
     }
 }

@@ -23,16 +23,23 @@
 //! over. A destroy locks whichever hosts it reaches. An update of only the timers' helper disrupts
 //! nothing, and takes no such lock.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    fmt::Display,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use super::renewal::{Renewal, observe_during};
+use formats::mutex::held;
 use futures::future::join_all;
 use host::{
     proto::{LockRequest, UnlockRequest},
     rpc,
 };
 use planner::{name::NodeKey, quorum::Quorum};
-use runtime::{diagnostics::HostError, session::new_id};
+use runtime::{diagnostics::HostError, executor::Ensure, session::new_id};
 
 use crate::remote::{facts::Facts, hosts::Hosts};
 
@@ -52,6 +59,8 @@ pub(crate) struct Locked<'a> {
     nodes: usize,
     /// Whether the latest attempt obtained the lock on the hosts of all nodes.
     is_everywhere: AtomicBool,
+    /// Completed steps, which the next renewal adds to one host's audit log.
+    steps: Mutex<Vec<String>>,
 }
 
 /// Takes the lock of a resource on all hosts that can be reached.
@@ -135,6 +144,19 @@ impl<'a> Locked<'a> {
             order: order.into_iter().map(|(_, key)| key.clone()).collect(),
             nodes: facts.len(),
             is_everywhere: AtomicBool::new(false),
+            steps: Mutex::default(),
+        }
+    }
+
+    /// Lets `status --watch` show a sentence.
+    pub(crate) fn log(&self, sentence: String) {
+        held(&self.steps).push(sentence);
+    }
+
+    /// The same for a step, if it has changed something.
+    pub(crate) fn log_done(&self, step: &impl Display, ensure: Ensure) {
+        if ensure != Ensure::NotNeeded {
+            self.log(format!("done: {step:#}"));
         }
     }
 
@@ -149,6 +171,7 @@ impl<'a> Locked<'a> {
             holder: self.hosts.context().operator.clone(),
             wait_ms,
             token: self.token.clone(),
+            steps: std::mem::take(&mut held(&self.steps)),
         };
         let taken = self.hosts.call(key, "Lock", rpc!(lock, request));
         Ok(taken.await?.was_held)
