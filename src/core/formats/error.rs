@@ -2,17 +2,27 @@
 
 use std::error::Error;
 
+/// What the layers of the HTTP clients add to a cause, without saying more than it does.
+const LAYERS: [&str; 7] = [
+    "client error (Connect)",
+    "client error (SendRequest)",
+    "dispatch failure",
+    "error sending request",
+    "io error",
+    "tcp connect error",
+    "transport error",
+];
+
 /// An error and its causes, outermost first and without repetitions. A library's own message often
 /// omits the cause.
 pub fn chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
+    let mut parts: Vec<String> = Vec::new();
+    for error in std::iter::successors(Some(error), |&error| error.source()) {
+        let text = error.to_string();
+        let is_layer = error.source().is_some() && LAYERS.contains(&text.as_str());
+        if !is_layer && !parts.iter().any(|earlier| earlier.contains(&text)) {
+            parts.push(text);
         }
-        source = cause.source();
     }
-    text
+    parts.join(": ")
 }

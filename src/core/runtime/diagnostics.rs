@@ -9,7 +9,7 @@ use formats::name::NodeKey;
 use host::{NodeError, proto::failure::Kind};
 use model::{Path, Problem};
 use planning::config::node::NODES;
-pub use planning::text::sentence;
+pub use planning::text::{by_cause, sentence};
 pub use store::chain;
 
 use crate::executor::{self, Retry};

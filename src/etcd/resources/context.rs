@@ -12,7 +12,9 @@ use std::{
 use formats::mutex::held;
 use host::{HostKey, Secret, SshTarget};
 use model::Problem;
-use planner::{pki::certificate::Certificate, release::checksums::Archives};
+use planner::{
+    lifecycle::dead_host::Reported, pki::certificate::Certificate, release::checksums::Archives,
+};
 use provisioner::token::Signer;
 use runtime::{session::Session, setup};
 
@@ -38,6 +40,7 @@ pub(crate) struct Context {
     pub(crate) in_state: InState,
     /// The errors of the hosts that a refresh found with another key than their `host_key`.
     pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Problem>>,
+    pub(crate) dead_hosts: Mutex<Reported>,
     pub(crate) signers: Signers,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,

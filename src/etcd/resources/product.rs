@@ -74,6 +74,7 @@ impl Etcd {
                 names: Names::default(),
                 in_state: InState::default(),
                 wrong_keys: Mutex::default(),
+                dead_hosts: Mutex::default(),
                 signers: Signers::default(),
                 authorities: Mutex::default(),
             }

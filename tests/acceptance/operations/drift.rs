@@ -286,11 +286,10 @@ mod soak {
             "truncate --size=0 /var/lib/etcd-node/ledger.json",
         ] {
             second.root_text(&["sh", "-ec", script])?;
-            site.expect_no_change()?;
+            site.plan()?.expect_output("ledger.json is missing or damaged");
         }
-        // The next change writes both.
-        second.root_text(&["rm", "/etc/etcd/issuers/main.json"])?;
         site.apply()?.expect_ok();
+        site.expect_no_change()?;
         second.root_text(&[
             "cmp",
             "/var/lib/etcd-node/ledger.json",
@@ -452,7 +451,7 @@ mod soak {
         for member in [1, 2].map(|number| site.member(number)) {
             until("the others have a leader", || member.etcdctl(&["endpoint", "health"]).is_ok())?;
         }
-        // With the example's postcondition, the plan reports it.
+        // With a strict postcondition, the plan reports it.
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_output("etcd cluster demo: 2 of 3 members healthy; node 3 (");
@@ -461,8 +460,7 @@ mod soak {
         site.write("main.tf", &without)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
-        plan.expect_output("could not be observed");
-        plan.expect_output("Its last known state is used.");
+        plan.expect_output("serves with 2 of 3 members, and tolerates no further failure");
         // Changes to that host are deferred, and no apply reports them as done.
         let changed = site.with("server_sans         = [\"etcd.example\"]")?;
         site.write("main.tf", &changed)?;

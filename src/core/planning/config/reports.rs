@@ -18,8 +18,8 @@ pub struct Reports {
     /// leader is always restarted last. After the apply, the record of the last change.
     #[tf(computed)]
     pub change_plan: List<String>,
-    /// `ready`, or a short description of what is wrong. Check it in a `postcondition` to fail a
-    /// run that leaves the resource unhealthy.
+    /// `ready`, or a short description of what is wrong. It starts with `incomplete` if the
+    /// creation of a cluster has not finished.
     #[tf(computed)]
     pub status: Attr<String>,
 }

@@ -10,3 +10,9 @@ pub fn quote(text: &str) -> String {
     }
     format!("'{}'", text.replace(char::is_control, " ").replace('\'', "'\\''"))
 }
+
+/// The command that logs in to a host.
+pub fn ssh_command(host: &str, user: &str, port: u16) -> String {
+    let port = if port == 22 { String::new() } else { format!("-p {port} ") };
+    format!("ssh {port}{}@{}", quote(user), quote(host))
+}

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use formats::backup::source_owner;
 use model::Problems;
 
 use super::{
@@ -50,6 +51,10 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
+    fn leaves_with(&self) -> Option<String> {
+        Some(source_owner(&self.cluster.name, self.cluster.ca_directory.is_some()))
+    }
+
     fn creation_fingerprint(&self) -> String {
         let nodes = self.nodes.iter().map(|(key, node)| format!("{key}={}", node.host));
         let nodes: Vec<String> = nodes.collect();
@@ -70,7 +75,7 @@ impl OnHosts for Desired {
 
     fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&view.desired, &with_new_hosts(view));
-        Forecast::of(&steps, blocked)
+        Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked })
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {

@@ -30,6 +30,7 @@ use crate::{
     host::{loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::Stage,
+        dead_host::Impact,
         on_hosts::{Forecast, OnHosts, PartialUpdate},
     },
     name::{Name, NodeKey},
@@ -151,6 +152,10 @@ impl OnHosts for Desired {
 
     fn upgraded_file(&self, key: &NodeKey, host: &HostFacts) -> Option<RenderedFile> {
         loaded::upgraded_unit(&names::unit(&self.name, key), host)
+    }
+
+    fn impact(&self, key: &NodeKey, observed: &Observed) -> Option<Impact> {
+        Some(symptoms::impact(&ClusterState::new(self, observed), key))
     }
 
     fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {

@@ -7,7 +7,6 @@ use model::{AttributeName, Problem, Problems};
 use super::{
     checks::CHECKS,
     config::Config,
-    copies,
     desired::{Desired, View},
     findings::findings,
     machine, names,
@@ -21,6 +20,7 @@ use crate::{
     host::{drop_in, loaded, rendered_file::RenderedFile},
     lifecycle::{
         check::{self, Stage},
+        dead_host::Impact,
         finding,
         on_hosts::{Forecast, OnHosts},
         volatile_facts,
@@ -166,6 +166,10 @@ impl OnHosts for Desired {
         loaded::upgraded_unit(&names::unit(self.instance.as_ref()), host)
     }
 
+    fn impact(&self, key: &NodeKey, observed: &Observed) -> Option<Impact> {
+        Some(symptoms::impact(self, key, observed))
+    }
+
     fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {
         symptoms::rated_drift(self, observed)
     }
@@ -183,7 +187,7 @@ impl OnHosts for Desired {
             None => format!("{label} was not observed"),
             // The reason changes from run to run, and the refresh reports it in a warning.
             Some(Fact::Unknown(_)) => {
-                format!("{label} is unreachable{}", successor(self, observed))
+                format!("{label} is unreachable{}", symptoms::successor(self, observed))
             }
             Some(Fact::Known(host)) => match &host.ca {
                 Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(
@@ -208,15 +212,6 @@ impl OnHosts for Desired {
             && plan(self, now) == plan(self, before)
             && self.drift(now) == self.drift(before)
     }
-}
-
-/// A hint that names the standby that can replace the active node.
-fn successor(desired: &Desired, observed: &Observed) -> String {
-    let source = copies::source(desired, observed);
-    source.map_or_else(String::new, |key| {
-        let label = desired.label(key);
-        format!("; {label} has its keys: set active_node = \"{key}\" and apply")
-    })
 }
 
 /// The facts without the files and entries that the CA's clusters add to its host.

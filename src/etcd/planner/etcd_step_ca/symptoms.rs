@@ -7,7 +7,8 @@ use super::{
     desired::{Desired, View},
 };
 use crate::{
-    lifecycle::{on_hosts::OnHosts as _, symptoms},
+    lifecycle::{dead_host::Impact, on_hosts::OnHosts as _, symptoms},
+    name::NodeKey,
     observation::{facts::Fact, observed::Observed},
     symptom::{Action, Kind, Symptom},
 };
@@ -107,12 +108,43 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
     let status = status.map(|status| match observed.hosts.get(&desired.active) {
         Some(Fact::Known(_)) => Symptom::repairable(Kind::CaDown, status),
         Some(Fact::Unknown(why)) => {
-            Symptom::new(Kind::HostsUnreachable, format!("{status} ({why})"))
+            let (active, next) = (desired.label(&desired.active), successor(desired, observed));
+            Symptom::new(Kind::HostsUnreachable, format!("{active} is unreachable ({why}){next}"))
                 .action(Action::CheckSsh(desired.nodes[&desired.active].host.clone()))
         }
         None => Symptom::new(Kind::HostsUnreachable, status),
     });
     drift.map(|sentence| Symptom::repairable(Kind::Drift, sentence)).chain(status).collect()
+}
+
+/// A hint that names the standby that can replace the active node.
+pub(super) fn successor(desired: &Desired, observed: &Observed) -> String {
+    copies::source(desired, observed).map_or_else(String::new, |key| {
+        format!("; {} has its keys: set active_node = \"{key}\" and apply", desired.label(key))
+    })
+}
+
+pub(super) fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> Impact {
+    let (name, label) = (&desired.name, desired.label(key));
+    if *key != desired.active {
+        return Impact {
+            summary: Some(format!("CA {name} cannot fail over to {label}")),
+            text: format!("If that host is lost, change the host of node \"{key}\", and apply."),
+            stops_signing: false,
+        };
+    }
+    let next = match copies::source(desired, observed) {
+        Some(standby) => format!("To fail over, set active_node = \"{standby}\", and apply."),
+        None => {
+            "If its host is lost, see \"Recover a lost CA\" in the guide \"Disaster recovery\"."
+                .to_owned()
+        }
+    };
+    Impact {
+        summary: Some(format!("CA {name} cannot sign: {label} is unreachable")),
+        text: format!("Existing certificates stay valid, but no member can be replaced. {next}"),
+        stops_signing: true,
+    }
 }
 
 /// The warnings of a refresh.

@@ -5,6 +5,7 @@ pub mod assessment;
 pub mod check;
 pub mod clock;
 pub mod creation;
+pub mod dead_host;
 pub(crate) mod finding;
 pub mod identity;
 pub mod machines;

@@ -15,6 +15,7 @@ use crate::{
     lifecycle::{
         check::Stage,
         creation::{forgotten, unfinished, warn_about_resumption},
+        dead_host::Impact,
         meaning::Meaning,
     },
     name::{Name, NodeKey},
@@ -70,9 +71,15 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     }
 
     /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
-    /// their locks.
-    fn lost(&self, _before: &Self, _observed: &Observed) -> Vec<NodeKey> {
-        Vec::new()
+    /// their locks. By default, a repair does without any host that is down.
+    fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
+        let down = self.nodes().keys().filter(|key| observed.host(key).is_none());
+        down.filter(|_| !before.is_other(self)).cloned().collect()
+    }
+
+    /// What it means that the host of this node is unreachable.
+    fn impact(&self, _key: &NodeKey, _observed: &Observed) -> Option<Impact> {
+        None
     }
 
     /// Refuses a run that may destroy the machines of these nodes, if the resource would not
@@ -187,6 +194,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         joining.map(|(key, _)| key.clone()).collect()
     }
 
+    /// The owner whose `etcd-node leave --forgotten` also removes this resource.
+    fn leaves_with(&self) -> Option<String> {
+        None
+    }
+
     /// Its owner name in the hosts' ledgers.
     fn owner(&self) -> String {
         owner::<Self>(self.name())
@@ -244,6 +256,8 @@ pub struct View<D: OnHosts> {
     /// Whether this may be the plan that Core repeats during an apply, which hides the object that
     /// `create_before_destroy` has deposed.
     pub may_hide_deposed: bool,
+    /// Whether its CA has reported in this run that it cannot sign.
+    pub is_ca_reported: bool,
     /// Additional observations that only this resource needs.
     pub answers: D::Answers,
 }
@@ -257,6 +271,11 @@ impl<D: OnHosts> View<D> {
             let node = self.desired.nodes().get(key);
             node.is_some_and(|new| Meaning::of_nodes(old, new).is_announced)
         })
+    }
+
+    /// Whether the configuration is unchanged.
+    pub fn is_repair(&self) -> bool {
+        self.before.as_ref().is_some_and(|before| !before.is_other(&self.desired))
     }
 
     /// The ports that the resource has not used before, each with its attribute.
@@ -312,6 +331,7 @@ impl<D: OnHosts> View<D> {
             stores_settings_only: false,
             replaced: None,
             may_hide_deposed: false,
+            is_ca_reported: false,
             answers: D::Answers::default(),
         }
     }

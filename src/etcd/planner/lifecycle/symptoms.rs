@@ -29,7 +29,9 @@ fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> {
 
 /// The warnings of a refresh.
 pub(crate) fn warn<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
-    problems.extend(view.desired.warnings(beyond_drift(&view.desired, &view.observed)));
+    let mut found = beyond_drift(&view.desired, &view.observed);
+    found.retain(|symptom| !(view.is_ca_reported && symptom.kind == Kind::CaUnreachable));
+    problems.extend(view.desired.warnings(found));
 }
 
 /// The `problems` attribute.

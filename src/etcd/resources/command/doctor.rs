@@ -1,6 +1,9 @@
 //! The `doctor` command: diagnoses one cluster.
 
-use planner::{config::shell::quote, symptom::worst};
+use planner::{
+    config::shell::{quote, ssh_command},
+    symptom::worst,
+};
 use presentation::terminal;
 use tf_plugin::Cli;
 
@@ -30,7 +33,7 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
     let ssh = |host: &str| {
         let mut nodes = survey.resources().iter().flat_map(|(resource, _)| resource.nodes.values());
         match nodes.find(|node| node.host == host).map(&access.route) {
-            Some(Ok(target)) => login(host, target.user(), target.port),
+            Some(Ok(target)) => ssh_command(host, target.user(), target.port),
             _ => format!("ssh {}", quote(host)),
         }
     };
@@ -40,16 +43,11 @@ pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
     })
 }
 
-fn login(host: &str, user: &str, port: u16) -> String {
-    let port = if port == 22 { String::new() } else { format!("-p {port} ") };
-    format!("ssh {port}{}@{}", quote(user), quote(host))
-}
-
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_login_names_its_user_and_an_unusual_port() {
-        assert_eq!(super::login("etcd-1", "ops", 22), "ssh ops@etcd-1");
-        assert_eq!(super::login("etcd-1", "a b", 2222), "ssh -p 2222 'a b'@etcd-1");
+        assert_eq!(super::ssh_command("etcd-1", "ops", 22), "ssh ops@etcd-1");
+        assert_eq!(super::ssh_command("etcd-1", "a b", 2222), "ssh -p 2222 'a b'@etcd-1");
     }
 }

@@ -129,7 +129,7 @@ pub(crate) async fn remove_unfinished(
         return None;
     }
 
-    let mut diagnostics = deletion::remove(hosts, &state.common, &owner, "").await;
+    let mut diagnostics = deletion::remove(hosts, &state.common, desired, "").await;
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);

@@ -239,6 +239,6 @@ fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Problem) -> Pr
 async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, planned: &Common) -> bool {
     let state =
         Common { id: desired.id().into(), timeouts: planned.timeouts.clone(), ..Common::default() };
-    let removal = deletion::remove(&target.hosts, &state, &desired.owner(), "").await;
+    let removal = deletion::remove(&target.hosts, &state, desired, "").await;
     !removal.has_errors()
 }

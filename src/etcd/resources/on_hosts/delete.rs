@@ -110,7 +110,7 @@ pub(crate) async fn remove_from_hosts<K: Kind>(
     let owner = desired.owner();
     match session::lock_reached(hosts, &owner, &view.observed.hosts).await {
         Ok((locked, _)) => {
-            let removal = deletion::remove(hosts, state.common(), &owner, K::KEPT_DATA_NOTE);
+            let removal = deletion::remove(hosts, state.common(), desired, K::KEPT_DATA_NOTE);
             diagnostics.extend(removal.await);
             locked.release().await;
         }

@@ -1,11 +1,12 @@
 //! Deletion protection, and the removal of a resource from its hosts.
 
+use formats::mutex::held;
 use futures::future::join_all;
-use host::{proto::RemoveRequest, rpc};
+use host::{SshTarget, proto::RemoveRequest, rpc};
 use model::{Attr, Path, Problem, Problems};
 use planner::{
-    config::{common::Common, timeouts::Operation},
-    etcd_cluster::names,
+    config::{common::Common, shell::ssh_command, timeouts::Operation},
+    lifecycle::on_hosts::OnHosts,
 };
 use runtime::diagnostics::ToProblem;
 
@@ -35,7 +36,13 @@ pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str
 
 /// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
 /// `holds` is added to the warning about retained data.
-pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &str) -> Problems {
+pub(crate) async fn remove(
+    hosts: &Hosts,
+    state: &Common,
+    desired: &impl OnHosts,
+    holds: &str,
+) -> Problems {
+    let owner = &desired.owner();
     let (id, limit) =
         (state.id.as_deref().unwrap_or_default(), state.timeouts.limit(Operation::Delete));
     let delete_data = state.delete_data.is_true();
@@ -57,7 +64,7 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
         match removal {
             Ok(Ok(response)) => kept.extend(response.kept.into_iter().map(|path| (host, path))),
             Ok(Err(error)) if forget && error.is_unreachable() => {
-                forgotten.push((host, error.line()));
+                forgotten.push((host, as_root(hosts.target(key))));
             }
             Ok(Err(error)) => {
                 let mut diagnostic = error.problem(format!("Deleting from {host} failed"));
@@ -83,7 +90,12 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
         }
     }
     diagnostics.extend(warn_kept(owner, holds, &kept));
-    diagnostics.extend(warn_forgotten(owner, id, &forgotten));
+    let mut reported = held(&hosts.context().dead_hosts);
+    diagnostics.0.extend(reported.forget(
+        (owner, id),
+        desired.leaves_with().as_deref(),
+        &forgotten,
+    ));
     diagnostics
 }
 
@@ -102,23 +114,10 @@ fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Problems {
     problems
 }
 
-fn warn_forgotten(owner: &str, id: &str, errors: &[(&str, String)]) -> Problems {
-    let mut problems = Problems::new();
-    let summary = match errors {
-        [] => return problems,
-        [(host, _)] => format!("Host {host} of {owner} was forgotten"),
-        _ => format!("{} hosts of {owner} were forgotten", errors.len()),
-    };
-    let detail = format!(
-        "Files and units were not removed, and the units will start when an unreachable host \
-         comes back:\n{}",
-        by_host(errors)
-    );
-    let command = names::leave_command(owner, id);
-    problems
-        .warning(Path::NONE, summary, detail)
-        .hint(format!("If a host comes back, run this command on it:\n  {command}"));
-    problems
+/// The start of a command that runs as root on a host.
+fn as_root(target: &SshTarget) -> String {
+    let sudo = if target.user() == "root" { "" } else { " sudo" };
+    ssh_command(&target.host, target.user(), target.port) + sudo
 }
 
 /// The CLI does not wrap indented lines.
@@ -147,17 +146,5 @@ mod tests {
               Delete it when you no longer need it:\n  a: /deleted/1\n  b: /deleted/2"]
         );
         assert_eq!(texts(&warn_kept("etcd_cluster/k8s", "", &[])), [""; 0]);
-    }
-
-    #[test]
-    fn one_warning_lists_all_forgotten_hosts() {
-        let errors = [("a", "timed out".to_owned()), ("b", "no route".to_owned())];
-        let warnings = texts(&warn_forgotten("etcd_cluster/k8s", "00", &errors));
-        let [warning] = &warnings[..] else {
-            panic!("{warnings:?}");
-        };
-        assert!(warning.starts_with("2 hosts of etcd_cluster/k8s were forgotten"), "{warning}");
-        assert!(warning.contains("\n  a: timed out\n  b: no route\n"), "{warning}");
-        assert_eq!(warning.matches("etcd-node leave").count(), 1, "{warning}");
     }
 }

@@ -55,7 +55,8 @@ pub(super) async fn leave<K: Kind>(
         if K::Desired::LEAVES_LAST {
             problem.severity = Severity::Warning;
             problem.add_line(&format!(
-                "That host is no longer needed. To remove what is left on it, run\n  {}",
+                "That host is no longer needed. To remove what is left on it, run\n  {} \
+                 --forgotten",
                 names::leave_command(&desired.owner(), desired.id())
             ));
         } else {

@@ -4,13 +4,17 @@ use std::time::Duration;
 
 use formats::mutex::held;
 use host::proto::ObserveRequest;
-use model::{Path, Problem, Problems, Severity};
+use model::{Problem, Problems, Severity};
 use planner::{
-    config::{node::NodeConfig, nodes::Nodes},
+    config::{
+        node::{NODES, NodeConfig},
+        nodes::Nodes,
+    },
+    lifecycle::on_hosts::{OnHosts, View, titled},
     name::NodeKey,
     observation::facts::Fact,
 };
-use runtime::diagnostics::{HostError, ToProblem, sentence};
+use runtime::diagnostics::{HostError, ToProblem, by_cause, sentence};
 
 use crate::{
     context::Context,
@@ -32,15 +36,30 @@ pub(crate) async fn probe(
     diagnostics: &mut Problems,
 ) -> Facts {
     let (mut facts, failures) = observe_hosts(hosts, owner, PROBE_TIMEOUT, request).await;
+    let mut errors = Vec::new();
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let target = hosts.target(key);
         if error.is_wrong_key() || !hosts.context().is_preview(target) {
-            diagnostics.push(error.problem(format!("Cannot manage host {}", target.host)));
+            errors.push((
+                &*target.host,
+                error.problem(format!("Cannot manage host {}", target.host)),
+            ));
             facts.remove(key);
         }
     }
+    diagnostics.extend(once_per_cause(errors));
     facts
+}
+
+fn once_per_cause(problems: Vec<(&str, Problem)>) -> Problems {
+    let merged = |(hosts, mut first): (Vec<&str>, Problem)| {
+        if hosts.len() > 1 {
+            first.cause = format!("{} The same applies to {}.", first.cause, hosts[1..].join(", "));
+        }
+        first
+    };
+    Problems(by_cause(problems, |problem| &problem.cause).into_iter().map(merged).collect())
 }
 
 /// Observes the hosts before a creation, which requires all of them.
@@ -58,53 +77,55 @@ pub(crate) async fn observe(
     if diagnostics.has_errors() { Err(diagnostics) } else { Ok(facts) }
 }
 
-/// One error for each host that could not be observed.
+/// The errors of the hosts that could not be observed.
 pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Problems {
-    let mut diagnostics = Problems::new();
+    let mut errors = Vec::new();
     for error in failures {
         let host = error.key().map_or("", |key| hosts.target(key).host.as_str());
-        diagnostics.push(error.problem(format!("Cannot manage host {host}")));
+        errors.push((host, error.problem(format!("Cannot manage host {host}"))));
     }
     for (key, fact) in facts {
         let is_reported = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_reported) {
             let host = &hosts.target(key).host;
-            diagnostics.error(Path::NONE, format!("Cannot manage host {host}"), why.clone());
+            errors.push((host, Problem::error(format!("Cannot manage host {host}"), why)));
         }
     }
-    diagnostics
+    once_per_cause(errors)
 }
 
 /// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records
 /// do not repair themselves. A host key mismatch means an attacker or a reinstalled host, and a
 /// plan based on the last known state would be wrong for both. A refresh cannot see whether
 /// `host_key` changes, so it leaves that error to [`refuse_wrong_keys`].
-pub(crate) fn warn_unobserved(
+pub(crate) fn warn_unobserved<D: OnHosts>(
     hosts: &Hosts,
-    facts: &Facts,
+    view: &View<D>,
     failures: &[HostError],
-    what: &str,
 ) -> Problems {
-    let mut diagnostics = Problems::new();
-    for (key, fact) in facts {
+    let what = titled::<D>(view.desired.name().as_str());
+    let (mut diagnostics, mut warnings) = (Problems::new(), Vec::new());
+    for (key, fact) in &view.observed.hosts {
         let Fact::Unknown(why) = fact else { continue };
-        let error = failures.iter().find(|error| error.key() == Some(key));
-        let is_broken = error.is_some_and(HostError::is_broken);
-        let is_wrong_key = error.is_some_and(HostError::is_wrong_key);
-        let outcome = if is_wrong_key {
-            "presented an unexpected host key"
+        let (target, error) =
+            (hosts.target(key), failures.iter().find(|error| error.key() == Some(key)));
+        let host = target.host.as_str();
+        let Some(error) = error.filter(|error| !error.is_unreachable()) else {
+            let impact = view.desired.impact(key, &view.observed);
+            let warning = held(&hosts.context().dead_hosts).warn(&what, host, why, impact);
+            let hint = error.map(|error| sentence(&error.hint())).unwrap_or_default();
+            warnings
+                .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
+            continue;
+        };
+        let (is_broken, is_wrong_key) = (error.is_broken(), error.is_wrong_key());
+        let mut diagnostic = error.problem(if is_wrong_key {
+            format!("{what}: host {host} of node \"{key}\" presented an unexpected host key")
         } else if is_broken {
-            "cannot be managed"
+            format!("{what}: host {host} of node \"{key}\" cannot be managed")
         } else {
-            "could not be observed"
-        };
-        let summary =
-            format!("{what}: host {} of node \"{key}\" {outcome}", hosts.target(key).host);
-        let mut diagnostic = match error {
-            Some(error) => error.problem(summary),
-            None => Problem::error(summary, sentence(why)),
-        };
-        let target = hosts.target(key);
+            format!("Host {host} could not be observed")
+        });
         if let Some(expected) = target.host_key.clone().filter(|_| is_wrong_key) {
             held(&hosts.context().wrong_keys)
                 .insert((target.host.clone(), expected), diagnostic.clone());
@@ -114,8 +135,9 @@ pub(crate) fn warn_unobserved(
         }
         diagnostic.severity = Severity::Warning;
         diagnostic.cause.insert_str(0, "Its last known state is used. ");
-        diagnostics.push(diagnostic);
+        warnings.push((host, diagnostic));
     }
+    diagnostics.extend(once_per_cause(warnings));
     diagnostics
 }
 

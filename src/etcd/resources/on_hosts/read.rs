@@ -1,5 +1,6 @@
 //! Refreshes a resource.
 
+use formats::mutex::held;
 use model::{Attr, Path};
 use planner::{
     config::timeouts::Operation,
@@ -32,7 +33,7 @@ pub(super) async fn read<K: Kind>(
     };
     // Everything in the state has been applied.
     target.desired = target.desired.clone().succeeding(&target.desired);
-    let Target { hosts, desired, .. } = &target;
+    let Target { hosts, desired, ca } = &target;
     let limit = current.state.common().timeouts.limit(Operation::Read);
     let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
@@ -42,9 +43,12 @@ pub(super) async fn read<K: Kind>(
         session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     }
     let what = titled::<K::Desired>(desired.name().as_str());
-    let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
     let before = Observed::stored(&current.private);
-    let view = View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));
+    let mut view =
+        View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));
+    view.is_ca_reported =
+        ca.keys().any(|key| held(&context.dead_hosts).stops_signing(&ca.target(key).host));
+    let mut diagnostics = warn_unobserved(hosts, &view, &failures);
     let problems = K::Desired::check(Stage::Read, &view);
     let is_refused = problems.has_errors();
     diagnostics.extend(problems);

@@ -21,7 +21,7 @@ use crate::{
         step::{Removal, Step},
         takeover::check_originals,
     },
-    lifecycle::on_hosts::{OnHosts as _, View},
+    lifecycle::on_hosts::View,
     observation::facts::{CheckResult, EtcdFact},
     release::version,
 };
@@ -47,7 +47,7 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, problems: &mut
     }
     check_originals(&first.state(), &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
-    let is_unchanged = view.before.as_ref().is_some_and(|before| !before.is_other(desired));
+    let is_unchanged = view.is_repair();
     refusals.0.dedup();
     for mut refusal in refusals.0 {
         if is_unchanged && view.stores_settings_only {

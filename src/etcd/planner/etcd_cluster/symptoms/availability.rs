@@ -1,7 +1,7 @@
 //! Problems of the quorum and the member list.
 
 use formats::quorum::Quorum;
-use planning::text::sentence;
+use planning::text::{further_failures, sentence};
 
 use crate::{
     etcd_cluster::{
@@ -15,6 +15,7 @@ use crate::{
             status::{Unavailable, unavailable, why_not_healthy},
         },
     },
+    lifecycle::dead_host::Impact,
     name::NodeKey,
     observation::facts::{MemberFact, UnitFact},
     symptom::{Action, Kind, Symptom},
@@ -49,6 +50,23 @@ pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
         ),
         Unavailable::QuorumLost => lost_quorum(state).action(Action::RecoverQuorum),
     })
+}
+
+pub(crate) fn impact(state: &ClusterState<'_>, key: &NodeKey) -> Impact {
+    let (name, voters) = (&state.desired.name, state.voters());
+    let (healthy, total) = (voters.healthy(), voters.total());
+    // A member that SSH does not reach may be part of the quorum.
+    let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
+    let text = if healthy == 0 {
+        format!("No member of cluster {name} is known to be healthy.")
+    } else {
+        format!(
+            "Cluster {name} serves with {healthy} of {total} members, and tolerates {}. If the \
+             host is lost, change the host of node \"{key}\", and apply.",
+            further_failures(tolerance)
+        )
+    };
+    Impact { text, ..Impact::default() }
 }
 
 /// Members that run but cannot be queried, for example for lack of a client certificate, prove
@@ -131,5 +149,9 @@ fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Symptom {
     };
     Symptom::new(Kind::UnmanagedMember, format!("{name} is in the member list but not in nodes"))
         .detail(format!("{effect}. The provider does not remove members that it did not add."))
-        .hint(format!("If you do not need it, run `etcdctl member remove {:x}`.", member.id))
+        .hint(format!(
+            "If you do not need it, run this on a member's host:\n  {} member remove {:x}",
+            names::etcdctl(&state.desired.name),
+            member.id
+        ))
 }

@@ -18,6 +18,8 @@ use crate::{
     symptom::{Action, Kind, Symptom},
 };
 
+pub(super) use availability::impact;
+
 /// The problems other than drift.
 pub(super) fn find(state: &ClusterState<'_>) -> Vec<Symptom> {
     let mut found = password_only::symptoms(state);

@@ -99,7 +99,8 @@ fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
         &expect![[r#"
             Cluster k8s: member abc () is in the member list but not in nodes
             It counts toward quorum. The provider does not remove members that it did not add.
-            Hint: If you do not need it, run `etcdctl member remove abc`."#]],
+            Hint: If you do not need it, run this on a member's host:
+              sudo /opt/etcd-node/current/etcd-node etcdctl k8s -- member remove abc"#]],
     );
 }
 

@@ -6,7 +6,10 @@ use host::Client;
 use planner::{
     config::node::NodeConfig, etcd_backup_schedule, name::NodeKey, observation::facts::Fact,
 };
-use runtime::{diagnostics::chain, progress::Progress};
+use runtime::{
+    diagnostics::{by_cause, chain},
+    progress::Progress,
+};
 use tonic::{Response, Status};
 
 use crate::{
@@ -123,8 +126,14 @@ where
         };
         match Box::pin(attempt).await {
             Ok(response) => return Ok((host, response)),
-            Err(error) => errors.push(error),
+            Err(error) => errors.push((host.node.host.as_str(), error)),
         }
     }
-    Err(errors.join("; "))
+    let causes =
+        by_cause(errors, String::as_str).into_iter().map(|(failed, cause)| match failed.len() {
+            1 => cause,
+            count if count == hosts.len() => format!("failed on all {count} hosts: {cause}"),
+            _ => format!("failed on {}: {cause}", failed.join(", ")),
+        });
+    Err(causes.collect::<Vec<_>>().join("; "))
 }
