@@ -85,9 +85,11 @@ pub struct Config {
     pub certificate_file: Attr<String>,
     #[tf(optional, computed, description = describe_path("the private key", "client.key"))]
     pub key_file: Attr<String>,
-    /// The systemd service to reload after each renewal. A service that cannot reload is restarted.
-    /// kube-apiserver does not need this, because it rereads the certificate for each connection,
-    /// but it must be restarted when the roots in `ca_file` change.
+    /// The systemd service to reload when the certificate or its roots change. A service that
+    /// cannot reload is restarted, and one that is not running is skipped. An apply takes one host
+    /// at a time, and stops if the service does not come back. kube-apiserver does not need this,
+    /// because it rereads the certificate for each connection, but it must be restarted when the
+    /// roots in `ca_file` change.
     #[tf(optional)]
     pub reload_unit: Attr<String>,
     /// The command-line flags that connect a kube-apiserver on these hosts to the cluster.

@@ -1,24 +1,36 @@
 //! Differences between a host and the configuration, each with the step that repairs it.
+//!
+//! A path unit reloads `reload_unit` when a timer renews the certificate. In an apply, it would
+//! restart the application on all hosts at once. So an apply takes one host at a time: it stops the
+//! path unit, writes the certificate or the roots, reloads the application, and starts the path
+//! unit again. A stopped path unit thus also tells the next apply that a reload is still due.
 
 use super::{
     desired::Desired,
-    install::{DIRECTORIES, files, subject, units, unwanted},
+    install::{DIRECTORIES, files, reload_stem, subject, units, unwanted},
     step::{Manifest, Step},
 };
 use crate::{
     etcd_cluster::{CERTIFICATE_MODE, split_sans},
-    host::{managed::Managed, rendered_file::sha256},
+    host::{
+        managed::Managed,
+        rendered_file::{sha256, unit_path},
+    },
     lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
-    observation::facts::{CertificateFact, HostFacts},
+    observation::facts::{CertificateFact, FileFact, HostFacts, UnitFact},
     pki::renewal::{has_other_lifetime, is_late},
 };
 
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {
     let node = key.clone();
     let mut found = Vec::new();
+    let (roots, certificate) = (roots(desired, host), certificate(desired, host));
+    let is_resumed = has_stopped_path_unit(desired, host);
+    let is_due = roots.is_some() || certificate.is_some() || is_resumed;
+    let reloaded = desired.reload_unit.clone().filter(|_| is_due);
     let mut install = |cause: Cause| {
-        let step = Step::Install { node: node.clone() };
+        let step = Step::Install { node: node.clone(), precedes_reload: reloaded.is_some() };
         found.push(Finding { cause, step });
     };
     let has_unwanted = unwanted(desired).iter().any(|path| host.files.contains_key(path));
@@ -35,29 +47,51 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
             install(Cause::Drift(sentence));
         }
     }
-    let root = host.certificates.get(&desired.ca_file);
-    let expected = desired.issuer.fingerprint.as_ref();
-    let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
-    if let Some(bundle) = desired.trusted_roots.bundle() {
-        if hash(&desired.ca_file) != Some(sha256(bundle.as_bytes())) {
-            install(Cause::Pending);
-        }
-    } else if root.is_none_or(|root| Some(&root.fingerprint) != expected) {
-        let (path, ca) = (&desired.ca_file, &desired.issuer.name);
-        install(Cause::Drift(format!("{path} is not the root certificate of CA {ca}")));
-    } else if hash(&desired.ca_file) != hash(&desired.issuer.root_path()) {
-        // The file still has roots from an earlier `trusted_roots` after the issuer's root.
-        install(Cause::Pending);
+    roots.into_iter().for_each(install);
+    if let Some(cause) = certificate {
+        found.push(Finding { cause, step: Step::Issue { node: node.clone() } });
     }
-    if let Some(cause) = certificate(desired, host) {
-        let step = Step::Issue { node: node.clone() };
-        found.push(Finding { cause, step });
+    if let Some(unit) = reloaded {
+        let step = Step::Reload { node: node.clone(), unit, is_resumed };
+        found.push(Finding { cause: Cause::Pending, step });
     }
     if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
         let (cause, step) = (Cause::Pending, Step::ClaimCreation { node });
         found.push(Finding { cause, step });
     }
     found
+}
+
+/// Why the content of `ca_file` must change.
+fn roots(desired: &Desired, host: &HostFacts) -> Option<Cause> {
+    let (path, issuer) = (&desired.ca_file, &desired.issuer);
+    let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
+    if let Some(bundle) = desired.trusted_roots.bundle() {
+        return (hash(path) != Some(sha256(bundle.as_bytes()))).then_some(Cause::Pending);
+    }
+    let root = host.certificates.get(path);
+    if root.is_none_or(|root| Some(&root.fingerprint) != issuer.fingerprint.as_ref()) {
+        let ca = &issuer.name;
+        return Some(Cause::Drift(format!("{path} is not the root certificate of CA {ca}")));
+    }
+    // It may still have the roots of an earlier `trusted_roots` after the issuer's. A damaged copy
+    // of that root, which the application does not read, shows nothing.
+    let copy = host.files.get(&issuer.root_path()).filter(|file| !file.is_edited());
+    let is_edited = host.files.get(path).is_some_and(FileFact::is_edited);
+    let differs = copy.is_some_and(|copy| hash(path).as_ref() != Some(&copy.sha256));
+    (is_edited || differs).then_some(Cause::Pending)
+}
+
+/// Whether an unfinished apply of this change has already completed its reload on this host.
+pub(super) fn has_reloaded(desired: &Desired, host: &HostFacts) -> bool {
+    let path_unit = host.units.get(&format!("{}.path", reload_stem(desired)));
+    desired.is_changed && is_recorded(desired, host) && path_unit.is_some_and(UnitFact::is_up)
+}
+
+fn has_stopped_path_unit(desired: &Desired, host: &HostFacts) -> bool {
+    let name = format!("{}.path", reload_stem(desired));
+    host.files.contains_key(&unit_path(&name))
+        && host.units.get(&name).is_some_and(|unit| !unit.is_up())
 }
 
 /// Whether an import from this host would find the current configuration. Records are compared only

@@ -15,5 +15,5 @@ pub use checks::View;
 pub use config::Config;
 pub use desired::{Cluster, Desired};
 pub use install::{installed, observed_paths, reload_stem, subject, units};
-pub use plan::{plan, reloaded, renewing};
+pub use plan::{plan, renewing, unannounced_reload};
 pub use step::{Manifest, Step};

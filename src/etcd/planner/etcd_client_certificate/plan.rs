@@ -1,6 +1,11 @@
 //! The plan of a client certificate.
 
-use super::{checks::View, desired::Desired, findings::findings, step::Step};
+use super::{
+    checks::View,
+    desired::Desired,
+    findings::{findings, has_reloaded},
+    step::Step,
+};
 use crate::{lifecycle::finding, observation::observed::Observed};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
@@ -8,13 +13,18 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
     finding::plan(desired, observed, |key, host| findings(desired, key, host))
 }
 
-/// The desired state. If `renew_trigger` has changed, it marks the hosts' current certificates for
-/// replacement.
+/// The desired state. If `renew_trigger` or the CA has changed, it marks the hosts' current
+/// certificates for replacement.
 pub fn renewing(view: &View) -> Desired {
     let mut desired = view.desired.clone();
     let before = view.before.as_ref().map(|before| &before.renew_trigger);
     let was_revocable = view.before.as_ref().is_some_and(|before| before.is_revocable);
-    if (desired.renew_trigger.is_some()
+    // The refresh has verified them against the previous CA.
+    let has_other_ca = view
+        .before
+        .as_ref()
+        .is_some_and(|before| before.issuer.fingerprint != desired.issuer.fingerprint);
+    if has_other_ca || (desired.renew_trigger.is_some()
         && before.is_some_and(|before| *before != desired.renew_trigger))
         // Timers cannot renew a revocable certificate.
         || (was_revocable && !desired.is_revocable)
@@ -22,17 +32,29 @@ pub fn renewing(view: &View) -> Desired {
         let present = desired
             .nodes
             .keys()
-            .filter_map(|key| view.observed.host(key)?.certificates.get(&desired.certificate_file));
+            .filter_map(|key| view.observed.host(key))
+            .filter(|host| !has_reloaded(&desired, host))
+            .filter_map(|host| host.certificates.get(&desired.certificate_file));
         desired.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
     }
     desired
 }
 
-/// The unit to reload at the end of this change. The path unit watches only the certificate, so new
-/// roots need an explicit reload.
-pub fn reloaded(view: &View) -> Option<&str> {
-    let has_other_roots = view.before.as_ref()?.trusted_roots != view.desired.trusted_roots;
-    view.desired.reload_unit.as_deref().filter(|_| has_other_roots)
+/// Why a repair must not start: the hosts have changed since a plan that named no reload.
+pub fn unannounced_reload(view: &View) -> Option<String> {
+    let reloads = |view: &View| {
+        let (steps, _) = plan(&renewing(view), &finding::with_new_hosts(view));
+        steps.into_iter().filter(|step| matches!(step, Step::Reload { .. }))
+    };
+    let planned = View { observed: view.known.clone(), ..view.clone() };
+    if !view.is_repair() || reloads(&planned).next().is_some() {
+        return None;
+    }
+    // The plan cannot list the steps of a machine that the same apply replaces.
+    let is_set_up =
+        |step: &Step| view.observed.host(step.node()).is_some_and(|host| host.owner.is_some());
+    let step = reloads(view).find(is_set_up)?;
+    Some(format!("the apply would {step:#}, which the plan did not announce; plan again"))
 }
 
 #[cfg(test)]
@@ -134,6 +156,40 @@ mod tests {
             let report = steps(|host| host.files.get_mut(&path).expect("it").sha256.clear());
             assert!(report.contains(&format!("{path} was edited\nwrite")), "{report}");
         }
+    }
+
+    #[test]
+    fn a_reload_follows_whatever_the_application_reads() {
+        let desired = Desired { reload_unit: Some("app.service".to_owned()), ..desired() };
+        let reloads = |change: &dyn Fn(&mut crate::observation::facts::HostFacts)| {
+            let mut host = host(&desired);
+            change(&mut host);
+            let last = plan(&desired, &observation_of(host)).0.pop().expect("a step");
+            last.to_string() == "reload or restart app.service on node 1, one host at a time"
+        };
+        let stopped = |unit: &str| {
+            reloads(&|host| {
+                host.units.get_mut(unit).expect("it").active_state = ActiveState::Inactive;
+            })
+        };
+        let edited =
+            |path: &str| reloads(&|host| host.files.get_mut(path).expect("it").sha256.clear());
+        assert!(reloads(&|host| drop(host.certificates.remove(&desired.certificate_file))));
+        assert!(edited(&desired.ca_file) && !edited(&desired.issuer.root_path()));
+        assert!(stopped("etcd-client-apiserver-reload.path"), "an apply was interrupted");
+        assert!(!stopped("etcd-client-apiserver-renew.timer"));
+    }
+
+    #[test]
+    fn a_reload_that_became_necessary_after_the_plan_is_refused() {
+        let desired = Desired { reload_unit: Some("app.service".to_owned()), ..desired() };
+        let mut damaged = host(&desired);
+        damaged.certificates.remove(&desired.certificate_file);
+        let mut view = View::of(desired.clone(), observation_of(damaged));
+        (view.known, view.before) = (observation_of(host(&desired)), Some(desired));
+        assert!(unannounced_reload(&view).expect("a refusal").contains("app.service on node 1"));
+        view.known = view.observed.clone();
+        assert_eq!(unannounced_reload(&view), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::{
     checks::{CHECKS, View},
     desired::Desired,
     findings::{findings, is_valid},
-    plan::{plan, reloaded, renewing},
+    plan::{plan, renewing},
 };
 use crate::{
     config::node::Node,
@@ -77,7 +77,8 @@ impl OnHosts for Desired {
                  timer"
             )
         });
-        nodes.collect()
+        let reload = |unit| format!("reload or restart {unit} where it runs, one host at a time");
+        nodes.chain(self.reload_unit.as_ref().map(reload)).collect()
     }
 
     fn check(stage: Stage, view: &View) -> Problems {
@@ -86,11 +87,7 @@ impl OnHosts for Desired {
 
     fn forecast(view: &View) -> Forecast {
         let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
-        let mut forecast = Forecast::of(&steps, blocked);
-        forecast
-            .steps
-            .extend(reloaded(view).map(|unit| format!("reload {unit}, one host at a time")));
-        forecast
+        Forecast::of(&steps, if view.is_repair() { Vec::new() } else { blocked })
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {

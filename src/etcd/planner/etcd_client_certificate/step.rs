@@ -9,10 +9,14 @@ use crate::name::NodeKey;
 /// One step. Each step can safely be repeated or interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Writes the root certificates and the renewal units.
-    Install { node: NodeKey },
+    /// Writes the root certificates and the renewal units. `precedes_reload` is whether a
+    /// [`Step::Reload`] follows on this host.
+    Install { node: NodeKey, precedes_reload: bool },
     /// Generates the key if needed, and issues the certificate.
     Issue { node: NodeKey },
+    /// Reloads or restarts `reload_unit` if it runs, and checks that it is back. If it
+    /// `is_resumed`, an earlier attempt may have broken the unit, which is then not skipped.
+    Reload { node: NodeKey, unit: String, is_resumed: bool },
     /// Marks the creation as complete by deleting its journal entry.
     ClaimCreation { node: NodeKey },
 }
@@ -21,7 +25,10 @@ impl Step {
     /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
         match self {
-            Self::Install { node } | Self::Issue { node } | Self::ClaimCreation { node } => node,
+            Self::Install { node, .. }
+            | Self::Reload { node, .. }
+            | Self::Issue { node }
+            | Self::ClaimCreation { node } => node,
         }
     }
 }
@@ -29,7 +36,13 @@ impl Step {
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Install { node } => {
+            Self::Reload { node, unit, .. } if formatter.alternate() => {
+                write!(formatter, "reload {unit} on node {node}")
+            }
+            Self::Reload { node, unit, .. } => {
+                write!(formatter, "reload or restart {unit} on node {node}, one host at a time")
+            }
+            Self::Install { node, .. } => {
                 write!(formatter, "write the root certificate and the renewal units on node {node}")
             }
             Self::Issue { node } => {

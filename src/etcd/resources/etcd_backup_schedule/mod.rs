@@ -149,8 +149,8 @@ impl Steps for EtcdBackupSchedule {
         plan(desired, observed)
     }
 
-    fn node(step: &Step) -> &NodeKey {
-        step.node()
+    fn lane(_desired: &Desired, step: &Step) -> String {
+        step.node().to_string()
     }
 
     fn is_claim(step: &Step) -> bool {

@@ -2,6 +2,7 @@
 
 mod config;
 mod ephemeral;
+mod reload;
 mod work;
 
 use async_trait::async_trait;
@@ -9,7 +10,7 @@ use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use model::{Attr, Model as _, Problems};
 use planner::{
     etcd_client_certificate::{
-        Config, Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
+        Config, Desired, Step, View, observed_paths, plan, renewing, unannounced_reload, units,
     },
     etcd_cluster::is_scope,
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
@@ -112,23 +113,11 @@ impl Kind for EtcdClientCertificate {
     }
 
     async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
-        let desired = &Desired { replaced: renewing(&job.view).replaced, ..job.desired.clone() };
-        let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
-        let (steps, _) = plan(desired, &job.view.observed);
-        let mut ran = run_steps::<Self>(Job { desired, ..job }, limits).await;
-        let is_due = |key: &&NodeKey| match &ran.result {
-            Ok(()) => true,
-            // An unreachable host does not delay the others. Only hosts that this apply changed are
-            // reloaded, so repeated failing applies do not reload them again.
-            Err(Error::Observe(_)) => steps.contains(&Step::Install { node: (*key).clone() }),
-            Err(_) => false,
-        };
-        if reloads {
-            let due = hosts.keys().filter(is_due).collect();
-            let reloaded = work::reload(hosts, desired, due).await.map_err(Error::Observe);
-            ran.result = reloaded.and(ran.result);
+        if let Some(reason) = unannounced_reload(&job.view) {
+            return RunResult::of(Err(Error::Blocked(vec![reason])), job.view.observed);
         }
-        ran
+        let desired = &Desired { replaced: renewing(&job.view).replaced, ..job.desired.clone() };
+        run_steps::<Self>(Job { desired, ..job }, limits).await
     }
 
     fn check_removal(state: &Config) -> Problems {
@@ -173,8 +162,8 @@ impl Steps for EtcdClientCertificate {
         plan(desired, observed)
     }
 
-    fn node(step: &Step) -> &NodeKey {
-        step.node()
+    fn lane(desired: &Desired, step: &Step) -> String {
+        desired.reload_unit.clone().unwrap_or_else(|| step.node().to_string())
     }
 
     fn is_claim(step: &Step) -> bool {
@@ -183,7 +172,12 @@ impl Steps for EtcdClientCertificate {
 
     async fn take(job: &Job<'_, Self>, step: &Step) -> Result<Ensure, HostError> {
         match step {
-            Step::Install { node } => work::install(job, node).await,
+            Step::Install { node, precedes_reload } => {
+                work::install(job, node, *precedes_reload).await
+            }
+            Step::Reload { node, unit, is_resumed } => {
+                reload::run(job, node, unit, *is_resumed).await
+            }
             Step::Issue { node } => work::issue(job, node).await,
             Step::ClaimCreation { node } => job.claim(node).await,
         }

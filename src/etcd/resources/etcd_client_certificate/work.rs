@@ -2,29 +2,27 @@
 
 use host::proto::{Consumer, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
+    etcd_client_certificate::{Manifest, installed, subject, units},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::{
-    etcd_client_certificate::EtcdClientCertificate,
+    etcd_client_certificate::{EtcdClientCertificate, reload},
     on_hosts::{Job, Target},
     pki::{
         external::Provisioner,
         issuance::{self, Order},
     },
-    remote::{
-        hosts::Hosts,
-        requests::{self, control, ensure},
-    },
+    remote::requests::{self, control, ensure},
 };
 
 /// Writes the root certificates and the renewal units.
 pub(super) async fn install(
     job: &Job<'_, EtcdClientCertificate>,
     key: &NodeKey,
+    precedes_reload: bool,
 ) -> Result<Ensure, HostError> {
     let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
     let issuer = &desired.issuer;
@@ -41,10 +39,14 @@ pub(super) async fn install(
     };
     let owner = desired.owner();
     let request = requests::writing(desired, installed(desired, &root), Some(manifest.to_json()));
+    if precedes_reload {
+        reload::defer(job, key).await?;
+    }
     ensure(hosts, key, request).await?;
     for unit in units(desired) {
-        for verb in [Verb::Enable, Verb::Start] {
-            control(hosts, key, &owner, &unit, verb, true).await?;
+        control(hosts, key, &owner, &unit, Verb::Enable, true).await?;
+        if !(precedes_reload && unit == reload::path_unit(desired)) {
+            control(hosts, key, &owner, &unit, Verb::Start, true).await?;
         }
     }
     Ok(Ensure::Updated)
@@ -80,24 +82,11 @@ pub(super) async fn issue(
             &config.issuer_password,
         )?,
     };
-    issuance::issue(&job.target.hosts, &job.target.ca, key, order).await
-}
-
-/// Reloads `reload_unit`, one host at a time.
-pub(super) async fn reload(
-    hosts: &Hosts,
-    desired: &Desired,
-    nodes: Vec<&NodeKey>,
-) -> Result<(), HostError> {
-    let unit = format!("{}.service", reload_stem(desired));
-    let mut unreachable = Ok(());
-    for key in nodes {
-        match control(hosts, key, &desired.owner(), &unit, Verb::Start, true).await {
-            // Continue past an unreachable host. Stop at a failed reload, which may fail on every
-            // host.
-            Err(error) if error.is_unreachable() => unreachable = Err(error),
-            other => drop(other?),
-        }
+    let (hosts, ca) = (&job.target.hosts, &job.target.ca);
+    // If the CA fails, the path unit keeps watching the current certificate.
+    let signed = issuance::obtain(hosts, ca, key, order).await?;
+    if desired.reload_unit.is_some() {
+        reload::defer(job, key).await?;
     }
-    unreachable
+    issuance::install(hosts, key, signed).await
 }

@@ -2,15 +2,12 @@
 
 use std::{
     fmt::{Debug, Display},
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Mutex,
 };
 
 use async_trait::async_trait;
 use formats::mutex::held;
-use planner::{name::NodeKey, observation::observed::Observed};
+use planner::{lifecycle::on_hosts::OnHosts as _, observation::observed::Observed};
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Limits, Next, Retry, Work},
@@ -26,8 +23,8 @@ pub(crate) trait Steps: Kind {
     /// The remaining steps, and the reasons why others are blocked.
     fn plan(desired: &Self::Desired, observed: &Observed) -> (Vec<Self::Step>, Vec<String>);
 
-    /// The node on whose host the step runs.
-    fn node(step: &Self::Step) -> &NodeKey;
+    /// See [`Work::lane`].
+    fn lane(desired: &Self::Desired, step: &Self::Step) -> String;
 
     /// Whether the step closes a creation's journal, which must wait until the object is stored in
     /// a state.
@@ -39,13 +36,12 @@ pub(crate) trait Steps: Kind {
 struct StepRunner<'a, K: Steps> {
     job: Job<'a, K>,
     last: Mutex<Observed>,
-    is_first: AtomicBool,
 }
 
 /// Performs steps until none is left.
 pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunResult {
     let last = Mutex::new(job.view.observed.clone());
-    let taking = StepRunner::<K> { job, last, is_first: true.into() };
+    let taking = StepRunner::<K> { job, last };
     let result = run(&taking, limits).await;
     RunResult::of(result, taking.last.into_inner().unwrap_or_default())
 }
@@ -56,15 +52,21 @@ impl<K: Steps> Work for StepRunner<'_, K> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<K::Step>, HostError> {
-        let Job { target, desired, locked, announced, .. } = &self.job;
-        let (observed, failure) = observe_all::<K>(&target.hosts, desired, locked).await?;
-        let (mut steps, blocked) = K::plan(desired, &observed);
+        let Job { target, desired, locked, announced, view, .. } = &self.job;
+        let (observed, mut failure) = observe_all::<K>(&target.hosts, desired, locked).await?;
+        let (mut steps, mut blocked) = K::plan(desired, &observed);
+        // The plan has promised nothing for a host that its refresh found down.
+        let lost = view.before.as_ref().map(|before| desired.lost(before, &view.observed));
+        let mut down = desired.nodes().keys().filter(|key| observed.host(key).is_none());
+        if lost.is_some_and(|lost| {
+            down.all(|key| lost.contains(key) && view.known.host(key).is_none())
+        }) {
+            (failure, blocked) = (None, Vec::new());
+        }
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // Apply the change to reachable hosts before waiting for the rest, so that a dead host
         // delays no other.
-        let skips_unreachable_hosts = self.is_first.swap(false, Ordering::Relaxed)
-            && announced.is_some()
-            && !steps.is_empty();
+        let skips_unreachable_hosts = announced.is_some() && !steps.is_empty();
         if let Some(error) = failure.filter(|_| !skips_unreachable_hosts) {
             return Err(error);
         }
@@ -73,11 +75,20 @@ impl<K: Steps> Work for StepRunner<'_, K> {
     }
 
     async fn apply(&self, step: &K::Step) -> Result<Ensure, HostError> {
-        K::take(&self.job, step).await
+        let ensure = K::take(&self.job, step).await?;
+        self.job.locked.log_done(step, ensure);
+        Ok(ensure)
     }
 
     fn lane(&self, step: &K::Step) -> String {
-        K::node(step).to_string()
+        K::lane(self.job.desired, step)
+    }
+
+    /// A host that goes down during an update must not hold up the others of its lane.
+    fn invalidates_plan(&self, error: &HostError) -> bool {
+        self.job.announced.is_some()
+            && error.is_unreachable()
+            && self.retry(error) == Retry::Permanent
     }
 
     fn retry(&self, error: &HostError) -> Retry {

@@ -117,6 +117,16 @@ pub(crate) async fn issue(
     key: &NodeKey,
     order: Order<'_>,
 ) -> Result<Ensure, HostError> {
+    install(hosts, key, obtain(hosts, ca, key, order).await?).await
+}
+
+/// The part of [`issue`] that leaves the current certificate in place.
+pub(crate) async fn obtain(
+    hosts: &Hosts,
+    ca: &Hosts,
+    key: &NodeKey,
+    order: Order<'_>,
+) -> Result<InstallCertificateRequest, HostError> {
     let (owner, id) = order.owner;
     let expected = order.subject;
     let request = CreateCertificateRequestRequest {
@@ -158,7 +168,7 @@ pub(crate) async fn issue(
     } else {
         sign(ca, name, request).await?
     };
-    let request = InstallCertificateRequest {
+    Ok(InstallCertificateRequest {
         owner,
         id: id.to_owned(),
         path: order.path,
@@ -167,7 +177,14 @@ pub(crate) async fn issue(
         user: order.user.to_owned(),
         group: order.group.to_owned(),
         mode: CERTIFICATE_MODE,
-    };
+    })
+}
+
+pub(crate) async fn install(
+    hosts: &Hosts,
+    key: &NodeKey,
+    request: InstallCertificateRequest,
+) -> Result<Ensure, HostError> {
     let installed =
         hosts.call(key, "InstallCertificate", rpc!(install_certificate, request)).await?;
     Ok(ensured(installed.outcome()))
