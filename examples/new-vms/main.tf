@@ -73,7 +73,7 @@ resource "etcd_cluster" "main" {
 
   lifecycle {
     postcondition {
-      condition     = self.status == "ready"
+      condition     = !startswith(self.status, "incomplete")
       error_message = "etcd cluster ${self.name}: ${self.status}"
     }
   }

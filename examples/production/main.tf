@@ -44,10 +44,11 @@ resource "etcd_rbac" "k8s" {
 }
 
 resource "etcd_client_certificate" "app" {
-  name        = "app"
-  common_name = "app"
-  cluster     = etcd_cluster.k8s.cluster
-  nodes       = { for key, host in var.client_hosts : key => { host = host } }
+  name          = "app"
+  common_name   = "app"
+  cluster       = etcd_cluster.k8s.cluster
+  trusted_roots = etcd_cluster.k8s.trusted_roots
+  nodes         = { for key, host in var.client_hosts : key => { host = host } }
 }
 
 resource "etcd_backup_schedule" "k8s" {

@@ -86,7 +86,7 @@ resource "etcd_cluster" "demo" {
 
   lifecycle {
     postcondition {
-      condition     = self.status == "ready"
+      condition     = !startswith(self.status, "incomplete")
       error_message = "etcd cluster ${self.name}: ${self.status}"
     }
   }

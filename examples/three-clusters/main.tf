@@ -102,7 +102,7 @@ resource "etcd_cluster" "this" {
   # The CLI decodes every instance for each use of self, so the message has none. The error shows the status anyway.
   lifecycle {
     postcondition {
-      condition     = self.status == "ready"
+      condition     = !startswith(self.status, "incomplete")
       error_message = "etcd cluster ${each.key} is not ready."
     }
   }

@@ -13,7 +13,11 @@ fn every_cluster_in_the_readme_and_the_guides_checks_its_status() {
         let blocks = rests.filter_map(|rest| rest.split("\n}").next());
         // A block without nodes shows a change to an existing cluster.
         for block in blocks.filter(|block| block.contains("nodes")) {
-            assert!(block.contains(r#"self.status == "ready""#), "{}: {block}", page.display());
+            assert!(
+                block.contains(r#"!startswith(self.status, "incomplete")"#),
+                "{}: {block}",
+                page.display()
+            );
             checked += 1;
         }
     }

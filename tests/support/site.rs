@@ -91,7 +91,8 @@ impl Site {
     }
 
     /// Puts an example of the repository into the working directory. The quickstart's cluster loses
-    /// its `version`, so that tests cover the default and can set their own.
+    /// its `version`, so that tests cover the default and can set their own. The postcondition
+    /// becomes strict, so that every apply of a test must leave a healthy cluster.
     pub fn example(&self, name: &str) -> Result<(), Box<dyn Error>> {
         let from =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(name).join("main.tf");
@@ -99,7 +100,8 @@ impl Site {
             "  version             = \"{}\"\n",
             lab::peers::program::Program::newest("etcd")?.version
         );
-        let text = fs::read_to_string(from)?;
+        let text = fs::read_to_string(from)?
+            .replace(r#"!startswith(self.status, "incomplete")"#, r#"self.status == "ready""#);
         assert!(
             name != "quickstart" || text.contains(&version),
             "the quickstart sets the lab's newest etcd"

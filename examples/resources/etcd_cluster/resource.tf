@@ -9,10 +9,10 @@ resource "etcd_cluster" "k8s" {
     "3" = { host = "10.0.1.12" }
   }
 
-  # Fail the run if any member is unhealthy.
+  # Fail the run if the creation does not finish.
   lifecycle {
     postcondition {
-      condition     = self.status == "ready"
+      condition     = !startswith(self.status, "incomplete")
       error_message = "etcd cluster ${self.name}: ${self.status}"
     }
   }

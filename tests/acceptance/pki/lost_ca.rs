@@ -307,7 +307,7 @@ mod soak {
         // Follows the guide.
         let parts = code(GUIDE, "### Replace the CA", "terraform")?.concat();
         let (ca, _) = parts.split_once("resource \"etcd_cluster\"").ok_or("a cluster")?;
-        let ca = ca.replace("10.0.1.11", &second.address().to_string());
+        let ca = ca.replace("10.0.1.12", &second.address().to_string());
         let ca = ca.replace("\n}", "\n  deletion_protection = false\n  delete_data = true\n}");
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
@@ -353,7 +353,7 @@ mod soak {
         let count = count.lines().find_map(|line| line.strip_prefix("\"Count\" : "));
         assert!(count.ok_or("a count")?.parse::<i32>()? >= written, "acknowledged writes are kept");
         assert!(ask(&["get", "key"])?.contains("kept"));
-        run(&commands[1])?.expect_ok();
+        run(&commands[1].replace(" etcd_backup_schedule.ca", ""))?.expect_ok();
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let (before, rest) = text.split_once("resource \"etcd_step_ca\" \"main\"").ok_or("it")?;
         let (_, after) = rest.split_once("\n}\n").ok_or("its end")?;

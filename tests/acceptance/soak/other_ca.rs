@@ -75,7 +75,7 @@ impl Client<'_> {
 /// Creates the next CA, and returns the configuration for each further step of the guide.
 fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
     let steps = code(GUIDE, "## Rotate the CA", "terraform")?;
-    site.write("next.tf", &steps[0].replace("10.0.1.11", &site.hosts()[1].address().to_string()))?;
+    site.write("next.tf", &steps[0].replace("10.0.1.12", &site.hosts()[1].address().to_string()))?;
     site.apply()?.expect_ok();
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     Ok(steps[1..].iter().map(|lines| text.replace(ISSUER, lines)).collect())

@@ -268,8 +268,7 @@ fn restore_after_a_switchover(name: &str, is_down: bool) -> Outcome {
         run(host, if is_down { kill } else { stop })?;
     }
     site.apply()?.expect_ok();
-    let variables = code("docs/guides/maintenance.md", "## Run etcdctl on a host", "shell")?;
-    run(&site.hosts()[0], &(variables[0].replace("k8s", "demo") + delete))?;
+    run(&site.hosts()[0], delete)?;
     run(primary, start)?;
     wait(primary, "the primary has the leader key", leads)?;
     run(replica, start)?;
