@@ -145,6 +145,11 @@ impl Workdir {
         self.directory.path()
     }
 
+    /// The provider, which is also a command-line tool.
+    pub fn binary(&self) -> &Path {
+        &self.provider.binary
+    }
+
     /// The helper that the provider embeds.
     pub fn helper(&self) -> &Path {
         &self.provider.helper

@@ -2,6 +2,7 @@
 
 mod changes;
 mod reports;
+mod runbooks;
 mod tampering;
 
 use std::{error::Error, fs};
@@ -28,7 +29,11 @@ struct Production {
 impl Production {
     /// The hosts and the configuration, which was not applied yet.
     fn prepared(name: &str) -> Result<Self, Box<dyn Error>> {
-        let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+        Self::with_spares(name, 0)
+    }
+
+    fn with_spares(name: &str, count: usize) -> Result<Self, Box<dyn Error>> {
+        let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3 + count])?;
         let gateway = site.lab.network().ok_or("a network")?.gateway(lab::Family::V4);
         let (bucket, monitor) = (Bucket::start_at(gateway)?, Cloud::start_at(gateway));
         monitor.put("success", Vec::new());

@@ -2,12 +2,14 @@
 //! changes.
 
 use model::Value;
+use property::assert_error;
 use serde_json::{Value as Json, json};
 use tests::random::Random;
 
 use super::{
-    blueprint::{Blueprint, CA, CA_HOST, CLUSTER, key},
+    blueprint::{Blueprint, CA, CA_HOST, CLUSTER, STANDBY_HOST, key},
     run::SETTLE,
+    script::Feature,
 };
 use crate::{
     cli::{
@@ -17,6 +19,7 @@ use crate::{
     },
     model::{
         event::Setup,
+        fault::Fault,
         world::{Shared, locked},
     },
 };
@@ -207,5 +210,36 @@ fn plan_and_apply_agree_for_any_form_and_any_unknown_part_of_nodes() {
             }
         }
         assert!(applied >= 30, "{applied}");
+    });
+}
+
+#[test]
+fn a_dead_host_blocks_only_what_would_cost_the_quorum() {
+    run(async |mut workspace| {
+        let features = [Feature::Standby, Feature::Rbac].into();
+        let mut blueprint = Blueprint {
+            features,
+            is_standby_active: true,
+            backs_up_ca: true,
+            ..Blueprint::default()
+        };
+        workspace.configuration = blueprint.render(&locked(&workspace.world));
+        workspace.apply().await.expect("a creation");
+        locked(&workspace.world).cause(Fault::PowerOff, &key(STANDBY_HOST));
+        tokio::time::sleep(SETTLE).await;
+
+        (blueprint.is_standby_active, blueprint.rules) = (false, 1);
+        workspace.configuration = blueprint.render(&locked(&workspace.world));
+        workspace.apply().await.expect("a failover and a change of users");
+        workspace.expect_no_change().await;
+
+        workspace.cluster()["restart_trigger"] = "now".into();
+        assert_error(workspace.apply().await.map_err(|error| format!("{error:?}")), "quorum");
+
+        locked(&workspace.world).assign_new_host(&key(STANDBY_HOST));
+        workspace.configuration = blueprint.render(&locked(&workspace.world));
+        workspace.apply().await.expect("a replacement");
+        workspace.expect_no_change().await;
+        assert_eq!(locked(&workspace.world).violation, None);
     });
 }

@@ -1,0 +1,8 @@
+//! The procedures of three guides, with the commands that their pages and the hints print.
+
+mod certificates;
+mod dead_host;
+mod lost_ca;
+mod lost_data;
+mod members;
+mod operator;
