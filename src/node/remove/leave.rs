@@ -54,9 +54,14 @@ fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, F
         }
         locked.push((owner, &known.id, lock::take(root, owner, OPERATOR, Duration::ZERO)?));
     }
+    let staying =
+        ledger.owners.iter().filter(|(name, _)| locked.iter().all(|(owner, ..)| owner != name));
+    let staying: Vec<_> =
+        staying.map(|(name, one)| format!("{name} {} stays on this host\n", one.id)).collect();
     for (owner, id, _lock) in locked {
         summary.push(remove_one(root, owner, id)?);
     }
+    summary.extend(staying);
     Ok(summary.concat())
 }
 
@@ -141,7 +146,7 @@ mod tests {
         assert!(host.exists("/etc/etcd/a.yaml"), "nothing is removed unless all IDs match");
         let output =
             leave_at(host.root(), &["etcd_cluster/c", "1", OWNER, &id], true).expect("removed");
-        assert!(host.exists("/etc/etcd/b.yaml"));
+        assert!(host.exists("/etc/etcd/b.yaml") && output.ends_with("stays on this host\n"));
         assert!(!host.exists("/etc/etcd/a.yaml"));
         let kept = output.lines().find_map(|line| line.strip_prefix("kept "));
         assert_eq!(host.read(&format!("{}/member/wal/0", kept.expect("data"))), "data");

@@ -229,7 +229,7 @@ fn previous_hosts<D: OnHosts>(desired: &D) -> Problem {
          it stops uploading them if its helper is from 0.5.0 or later.",
     )
     .with_hint(format!(
-        "Erase their disks, or run this on each before it reaches the network:\n  {}",
+        "Erase their disks, or run this at each console before the host is connected:\n  {}",
         leave_command(&desired.owner(), desired.id())
     ))
 }

@@ -14,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use formats::member::TIMER_HELPER;
 use model::Problem;
-use planning::text::sentence;
 
 /// What an unreachable host means for a cluster or a CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,7 +48,10 @@ impl Reported {
         let impact = impact.or_else(|| is_new.then(|| Impact { text, ..Impact::default() }))?;
         self.signing_hosts.extend(impact.stops_signing.then(|| host.to_owned()));
         let summary = impact.summary.unwrap_or_else(|| format!("Host {host} is unreachable"));
-        Some(Problem::warning(summary, format!("{}\n{}", impact.text, sentence(why))))
+        Some(Problem::warning(
+            summary,
+            format!("{}\nObserved before any change: {why}.", impact.text),
+        ))
     }
 
     /// The warning of a resource that leaves its files on these hosts, each given with its login.
@@ -88,7 +90,7 @@ impl Reported {
             commands.join("\n")
         );
         let hint =
-            "etcd-node 0.5.0 needs `leave OWNER ID` for each of them, and for their schedules.";
+            "If an older helper rejects it, see \"If old hosts return\" in \"Disaster recovery\".";
         Some(Problem::warning(summary, detail).with_hint(hint))
     }
 

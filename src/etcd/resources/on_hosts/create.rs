@@ -68,7 +68,20 @@ pub(super) async fn recreate<K: Kind>(
         if problems.has_errors() {
             return Err(problems);
         }
-        try_create::<K>(setup, change, Some(desired)).await
+        let lost = failures.iter().filter_map(|error| Some(hosts.target(error.key()?)));
+        // A new machine at the same address may still have been booting.
+        let lost: Vec<_> =
+            lost.filter(|old| desired.nodes().values().all(|new| new.host != old.host)).collect();
+        let mut outcome = try_create::<K>(setup, change, Some(desired)).await?;
+        if !outcome.diagnostics.has_errors() {
+            outcome.diagnostics.0.extend(deletion::warn_forgotten(
+                &context,
+                &before,
+                before.id(),
+                &lost,
+            ));
+        }
+        Ok(outcome)
     };
     Some(Box::pin(recreated).await)
 }

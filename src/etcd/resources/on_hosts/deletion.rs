@@ -10,7 +10,7 @@ use planner::{
 };
 use runtime::diagnostics::ToProblem;
 
-use crate::{clock::now_ms, remote::hosts::Hosts};
+use crate::{clock::now_ms, context::Context, remote::hosts::Hosts};
 
 /// Whether `deletion_protection` is enabled, as it is by default.
 pub(crate) fn is_protected(protection: &Attr<bool>) -> bool {
@@ -64,7 +64,7 @@ pub(crate) async fn remove(
         match removal {
             Ok(Ok(response)) => kept.extend(response.kept.into_iter().map(|path| (host, path))),
             Ok(Err(error)) if forget && error.is_unreachable() => {
-                forgotten.push((host, as_root(hosts.target(key))));
+                forgotten.push(hosts.target(key));
             }
             Ok(Err(error)) => {
                 let mut diagnostic = error.problem(format!("Deleting from {host} failed"));
@@ -90,13 +90,23 @@ pub(crate) async fn remove(
         }
     }
     diagnostics.extend(warn_kept(owner, holds, &kept));
-    let mut reported = held(&hosts.context().dead_hosts);
-    diagnostics.0.extend(reported.forget(
-        (owner, id),
-        desired.leaves_with().as_deref(),
-        &forgotten,
-    ));
+    diagnostics.0.extend(warn_forgotten(hosts.context(), desired, id, &forgotten));
     diagnostics
+}
+
+/// The warning of a resource that stays on these unreachable hosts.
+pub(super) fn warn_forgotten(
+    context: &Context,
+    desired: &impl OnHosts,
+    id: &str,
+    hosts: &[&SshTarget],
+) -> Option<Problem> {
+    let logins: Vec<_> = hosts.iter().map(|target| (&*target.host, as_root(target))).collect();
+    held(&context.dead_hosts).forget(
+        (&desired.owner(), id),
+        desired.leaves_with().as_deref(),
+        &logins,
+    )
 }
 
 /// One warning for the data on all hosts. Its summary names the owner, because Core shows only the
