@@ -29,6 +29,8 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
         let (bytes, drift) = (cluster.database_bytes, cluster.drift.len());
         let database =
             (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
+        let is_observed = cluster.members.iter().any(|member| member.role != "unknown");
+        let nothing = if is_observed { "none" } else { "unknown" };
         vec![
             Cell::Health(cluster.health),
             cluster.name.as_str().into(),
@@ -36,10 +38,10 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
             text_or(cluster.leader.clone(), "none"),
             text_or(joined(&cluster.versions), "unknown"),
             text_or(database, "unknown"),
-            text_or(joined(&cluster.alarms), "none"),
+            text_or(joined(&cluster.alarms), nothing),
             text_or(cluster.next_expiry.as_ref().map(|next| until(next.at.0, now.0)), "unknown"),
             text_or(last_backup.map(|at| ago(at.0, now.0)), cluster.without_backup("none")),
-            text_or((drift > 0).then(|| drift.to_string()), "none"),
+            text_or((drift > 0).then(|| drift.to_string()), nothing),
         ]
     };
     Table {

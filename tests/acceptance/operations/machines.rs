@@ -28,7 +28,7 @@ fn member_ids(site: &Site) -> Result<String, Box<dyn Error>> {
 }
 
 /// An unused address in the subnet of a host.
-fn spare_address(host: &Host) -> IpAddr {
+pub(crate) fn spare_address(host: &Host) -> IpAddr {
     let IpAddr::V4(address) = host.address() else { unreachable!("the site uses IPv4") };
     IpAddr::V4((address.to_bits() + 100).into())
 }

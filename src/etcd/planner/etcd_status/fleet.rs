@@ -57,7 +57,12 @@ impl Fleet {
             ref several => format!("{} clusters tolerate no further failure", several.len()),
         };
         let is_drained = exposed[0].problems.iter().any(|problem| problem.kind == Kind::Drained);
-        Some(Symptom::new(if is_drained { Kind::Drained } else { Kind::MemberUnhealthy }, sentence))
+        let symptom =
+            Symptom::new(if is_drained { Kind::Drained } else { Kind::MemberUnhealthy }, sentence);
+        let unreachable_ca = self.authorities.iter().find(|ca| ca.health == Health::Unknown);
+        let first = unreachable_ca.map(|ca| format!(" Before that, recover CA {}.", ca.name));
+        let remedy = symptom.remedy().to_owned() + &first.unwrap_or_default();
+        Some(symptom.hint(remedy))
     }
 
     /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.

@@ -3,7 +3,7 @@
 mod soak {
     use std::{error::Error, fs, ops::Range};
 
-    use tests::Outcome;
+    use tests::{Outcome, Run};
 
     use crate::{
         backups::found,
@@ -17,30 +17,37 @@ mod soak {
     fn the_quorum_is_lost_and_the_last_member_has_restarted() -> Outcome {
         let (operator, section) = (Operator::start("quorum", 1)?, (RECOVERY, "## Quorum is lost"));
         operator.etcdctl(1, "put /app/color blue")?;
-        operator.host(3).kill()?;
-        operator
-            .on(2, &format!("systemctl stop etcd-k8s-2; {}", operator.inline(section, "mv ")?))?;
-        operator.host(1).kill()?;
+        (1..=3).try_for_each(|host| operator.host(host).kill())?;
+        fs::write(
+            operator.host(2).root_directory().join("srv/etcd/etcd-k8s-2/member/snap/db"),
+            "damaged",
+        )?;
         operator.host(1).boot()?;
 
+        let status = operator.site().tool(&["status"])?;
+        assert!(status.code == 2 && status.text.starts_with("k8s: quorum may be lost"), "{status}");
+        operator.host(2).boot()?;
+        operator
+            .on(2, &format!("systemctl stop etcd-k8s-2; {}", operator.inline(section, "mv ")?))?;
         let table = operator.on(1, &operator.blocks(section, "shell")?[0])?;
         assert!(table.contains("REVISION"), "{table}");
         operator.add(CLUSTER, &operator.blocks(section, "terraform")?[0].replace("\"2\", ", ""))?;
         operator.place(&[1, 2, 4])?;
         operator.apply()?;
+        operator.follow(&operator.inline(section, "terraform-provider-etcd backup")?)?.expect_ok();
         operator.expect_working("blue")?;
         operator.finish()
     }
 
     /// Recovers on the hosts 4 to 6, after which the original ones return.
-    fn recover(operator: &Operator) -> Outcome {
+    fn recover(operator: &Operator) -> Result<Run, Box<dyn Error>> {
         (1..=3).try_for_each(|host| operator.host(host).kill())?;
         let blocks = operator.blocks((RECOVERY, "## All hosts are lost"), "terraform")?;
         let of_ca = blocks[1].replace("4f1c…", &operator.attribute(CA, "root_fingerprint")?);
         let edits = [(CLIENT, FORGET), (CLUSTER, &blocks[0]), (CA, &of_ca)];
         operator.place(&[4, 5, 6])?;
         edits.iter().try_for_each(|(address, lines)| operator.add(address, lines))?;
-        operator.apply()?;
+        let recovery = operator.apply()?;
         edits.iter().try_for_each(|(_, lines)| operator.edit(lines, ""))?;
         operator.apply()?;
         operator.expect_working("green")?;
@@ -50,7 +57,8 @@ mod soak {
                 scope.spawn(|| host.boot().expect("a boot"));
             }
         });
-        operator.await_quorum(1)
+        operator.await_quorum(1)?;
+        Ok(recovery)
     }
 
     /// The commands for a host that has returned, without the resources that stay on it.
@@ -68,11 +76,11 @@ mod soak {
     #[test]
     fn all_hosts_are_lost_and_the_cluster_moves_back() -> Outcome {
         let operator = Operator::start("way-home", 3)?;
-        recover(&operator)?;
+        let recovery = recover(&operator)?;
         operator.place(&[4, 5, 3])?;
         operator.site().plan()?.expect_output("A superseded cluster k8s is on");
         for host in 1..=3 {
-            operator.on(host, &leave(&operator, &[])?)?;
+            operator.follow(hint(&recovery, &format!("@{} ", operator.address(host))))?.expect_ok();
             operator.expect_clean(host)?;
         }
         for hosts in [[4, 5, 3], [4, 2, 3]] {
@@ -194,7 +202,7 @@ mod soak {
         let refused = operator.site().apply()?;
         assert_eq!(refused.code, 1, "{refused}");
         let command = refused.text.split('`').rfind(|code| code.contains("etcd-k8s-3/*"));
-        operator.on(3, &command.ok_or(refused.to_string())?.replace('\n', " "))?;
+        operator.on(3, &command.ok_or_else(|| refused.to_string())?.replace('\n', " "))?;
         operator.apply()?;
         operator.expect_working("green")?;
         operator.finish()

@@ -3,7 +3,10 @@
 mod soak {
     use tests::Outcome;
 
-    use crate::production::runbooks::operator::{CLUSTER, MEMBERS, Operator};
+    use crate::{
+        operations::machines::spare_address,
+        production::runbooks::operator::{CLUSTER, MEMBERS, Operator},
+    };
 
     const REINSTALL: &str = "
     systemctl stop 'etcd-*' 'step-*'
@@ -59,6 +62,26 @@ mod soak {
         let restarts = watch.text.lines().filter(|line| line.contains("k8s: restarted node "));
         let counts: Vec<_> = restarts.filter_map(|line| line.rsplit(", ").next()).collect();
         assert_eq!(counts, ["1 of 3", "2 of 3", "3 of 3"], "{watch}");
+        operator.finish()
+    }
+
+    #[test]
+    fn a_machine_gets_a_new_address_and_keeps_its_member() -> Outcome {
+        let operator = Operator::start("address", 0)?;
+        let ids = || operator.etcdctl(1, "member list | cut -d, -f1");
+        let (before, old) = (ids()?, operator.address(3));
+        let new = spare_address(operator.host(3)).to_string();
+        operator
+            .on(3, &format!("ip address flush dev host0; ip address add {new}/24 dev host0"))?;
+        let record = operator.inline((MEMBERS, "## When a machine changes"), "ssh-keygen -R")?;
+        let record = record.replace("HOST", &new).replace(';', " -f $KNOWN_HOSTS;");
+        operator.follow(&record.replace("~/.ssh/known_hosts", "$KNOWN_HOSTS"))?.expect_ok();
+        operator.await_quorum(1)?;
+        operator
+            .edit("{ host = host }", &format!("{{ host = replace(host, {old:?}, {new:?}) }}"))?;
+        operator.apply()?;
+        assert_eq!(ids()?, before);
+        operator.expect_working("green")?;
         operator.finish()
     }
 

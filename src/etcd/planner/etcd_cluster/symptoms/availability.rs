@@ -28,6 +28,10 @@ pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
         Unavailable::Denied => {
             Symptom::new(Kind::HealthHidden, "the members deny access to their health status")
         }
+        // A member that starts without quorum answers no client.
+        Unavailable::HostsUnreachable(_) if state.nodes().any(|key| is_starting(state, key)) => {
+            lost_quorum(state).action(Action::RecoverQuorum)
+        }
         Unavailable::HostsUnreachable(count) => {
             let hosts = if total == 1 { "host" } else { "hosts" };
             let text = format!("{count} of {total} {hosts} could not be reached");
@@ -52,13 +56,20 @@ pub(super) fn of_cluster(state: &ClusterState<'_>) -> Option<Symptom> {
     })
 }
 
+fn is_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    state.unit(key).is_some_and(|unit| unit.is_up() && !unit.is_active())
+}
+
 pub(crate) fn impact(state: &ClusterState<'_>, key: &NodeKey) -> Impact {
     let (name, voters) = (&state.desired.name, state.voters());
     let (healthy, total) = (voters.healthy(), voters.total());
     // A member that SSH does not reach may be part of the quorum.
     let tolerance = Quorum::of(total).spare(healthy).unwrap_or(0);
     let text = if healthy == 0 {
-        format!("No member of cluster {name} is known to be healthy.")
+        format!(
+            "No member of cluster {name} is known to be healthy. If most or all of its hosts are \
+             lost, follow the guide \"Disaster recovery\"."
+        )
     } else {
         format!(
             "Cluster {name} serves with {healthy} of {total} members, and tolerates {}. If the \
