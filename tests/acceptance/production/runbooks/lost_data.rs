@@ -17,6 +17,9 @@ mod soak {
     fn the_quorum_is_lost_and_the_last_member_has_restarted() -> Outcome {
         let (operator, section) = (Operator::start("quorum", 1)?, (RECOVERY, "## Quorum is lost"));
         operator.etcdctl(1, "put /app/color blue")?;
+        // etcd syncs the commit index only with the next entry, and `force-new-cluster` discards
+        // what follows that index. So the very last write before a crash may be lost.
+        operator.etcdctl(1, "put /app/last write")?;
         (1..=3).try_for_each(|host| operator.host(host).kill())?;
         fs::write(
             operator.host(2).root_directory().join("srv/etcd/etcd-k8s-2/member/snap/db"),

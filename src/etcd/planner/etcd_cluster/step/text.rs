@@ -127,7 +127,7 @@ fn reconnection(nodes: &[NodeKey]) -> String {
 fn forced_cluster(node: &NodeKey) -> String {
     format!(
         "force a new cluster from the data of node {node}: writes that only other members have \
-         are lost"
+         are lost, and its own last ones may be if it has crashed"
     )
 }
 

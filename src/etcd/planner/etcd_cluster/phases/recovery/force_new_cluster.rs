@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn forces_a_new_cluster_when_the_other_members_cannot_return() {
         let alone = "force a new cluster from the data of node 1: writes that only other members \
-                     have are lost";
+                     have are lost, and its own last ones may be if it has crashed";
         let mut facts = observed(&desired(3));
         without_quorum(&mut facts);
         for node in ["2", "3"] {
