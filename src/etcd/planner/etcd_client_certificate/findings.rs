@@ -7,7 +7,7 @@
 
 use super::{
     desired::Desired,
-    install::{DIRECTORIES, files, reload_stem, subject, units, unwanted},
+    install::{DIRECTORIES, files, path_unit, subject, units, unwanted},
     step::{Manifest, Step},
 };
 use crate::{
@@ -37,7 +37,10 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     if !is_recorded(desired, host) || has_unwanted || desired.issuer.has_moved(host) {
         install(Cause::Pending);
     }
-    for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
+    // The reload starts a path unit that is merely stopped.
+    let (mut units, path_unit) = (units(desired), path_unit(desired));
+    units.retain(|name| !(is_resumed && *name == path_unit && host.units[name].is_enabled()));
+    for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units) {
         install(cause);
     }
     let readable = if desired.user == "root" { 0 } else { 0o004 };
@@ -53,7 +56,8 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     }
     if let Some(unit) = reloaded {
         let step = Step::Reload { node: node.clone(), unit, is_resumed };
-        found.push(Finding { cause: Cause::Pending, step });
+        let stopped = || Cause::Drift(format!("{path_unit} is stopped, so a reload may be due"));
+        found.push(Finding { cause: if is_resumed { stopped() } else { Cause::Pending }, step });
     }
     if host.journal.as_ref().is_some_and(|entry| entry.id == desired.id) {
         let (cause, step) = (Cause::Pending, Step::ClaimCreation { node });
@@ -84,12 +88,12 @@ fn roots(desired: &Desired, host: &HostFacts) -> Option<Cause> {
 
 /// Whether an unfinished apply of this change has already completed its reload on this host.
 pub(super) fn has_reloaded(desired: &Desired, host: &HostFacts) -> bool {
-    let path_unit = host.units.get(&format!("{}.path", reload_stem(desired)));
+    let path_unit = host.units.get(&path_unit(desired));
     desired.is_changed && is_recorded(desired, host) && path_unit.is_some_and(UnitFact::is_up)
 }
 
 fn has_stopped_path_unit(desired: &Desired, host: &HostFacts) -> bool {
-    let name = format!("{}.path", reload_stem(desired));
+    let name = path_unit(desired);
     host.files.contains_key(&unit_path(&name))
         && host.units.get(&name).is_some_and(|unit| !unit.is_up())
 }

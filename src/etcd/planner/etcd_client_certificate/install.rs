@@ -30,7 +30,7 @@ pub fn units(desired: &Desired) -> Vec<String> {
         units.push(format!("{}.timer", renewal_stem(desired)));
     }
     if desired.reload_unit.is_some() {
-        units.push(format!("{}.path", reload_stem(desired)));
+        units.push(path_unit(desired));
     }
     units
 }
@@ -42,6 +42,11 @@ fn renewal_stem(desired: &Desired) -> String {
 /// Name of the units that reload `reload_unit`, without the suffix.
 pub fn reload_stem(desired: &Desired) -> String {
     format!("etcd-client-{}-reload", desired.name)
+}
+
+/// The unit that watches the certificate.
+pub fn path_unit(desired: &Desired) -> String {
+    format!("{}.path", reload_stem(desired))
 }
 
 /// The unit files.

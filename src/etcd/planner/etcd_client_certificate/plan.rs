@@ -181,6 +181,16 @@ mod tests {
     }
 
     #[test]
+    fn an_interrupted_apply_leaves_only_the_reload() {
+        let desired = Desired { reload_unit: Some("app.service".to_owned()), ..desired() };
+        let mut host = host(&desired);
+        let unit = host.units.get_mut("etcd-client-apiserver-reload.path").expect("it");
+        unit.active_state = ActiveState::Inactive;
+        let (steps, _) = plan(&desired, &observation_of(host));
+        assert!(matches!(steps[..], [Step::Reload { is_resumed: true, .. }]), "{steps:?}");
+    }
+
+    #[test]
     fn a_reload_that_became_necessary_after_the_plan_is_refused() {
         let desired = Desired { reload_unit: Some("app.service".to_owned()), ..desired() };
         let mut damaged = host(&desired);

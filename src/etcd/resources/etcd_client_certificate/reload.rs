@@ -5,7 +5,7 @@ use std::time::Duration;
 use formats::unit_state::ActiveState;
 use host::proto::{ObserveRequest, UnitFact, control_unit_request::Verb, failure::Kind};
 use planner::{
-    etcd_client_certificate::{Desired, reload_stem},
+    etcd_client_certificate::{path_unit, reload_stem},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -18,10 +18,6 @@ type Job<'a> = on_hosts::Job<'a, EtcdClientCertificate>;
 
 /// A service of `Type=simple` counts as started before it has read its certificate.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
-
-pub(super) fn path_unit(desired: &Desired) -> String {
-    format!("{}.path", reload_stem(desired))
-}
 
 async fn control(job: &Job<'_>, key: &NodeKey, unit: &str, verb: Verb) -> Result<(), HostError> {
     requests::control(&job.target.hosts, key, &job.desired.owner(), unit, verb, true)

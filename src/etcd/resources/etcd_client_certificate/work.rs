@@ -2,7 +2,7 @@
 
 use host::proto::{Consumer, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Manifest, installed, subject, units},
+    etcd_client_certificate::{Manifest, installed, path_unit, subject, units},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -45,7 +45,7 @@ pub(super) async fn install(
     ensure(hosts, key, request).await?;
     for unit in units(desired) {
         control(hosts, key, &owner, &unit, Verb::Enable, true).await?;
-        if !(precedes_reload && unit == reload::path_unit(desired)) {
+        if !(precedes_reload && unit == path_unit(desired)) {
             control(hosts, key, &owner, &unit, Verb::Start, true).await?;
         }
     }
