@@ -1,4 +1,4 @@
-//! How a command that systemd runs finds the member on its host.
+//! How a command that systemd or an operator runs finds the member on its host.
 
 use formats::{
     configuration::Configuration,

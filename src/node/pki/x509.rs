@@ -128,7 +128,7 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
 /// The earliest expiry above the leaf of a PEM chain; 0 if it has no issuers.
 ///
 /// A company may have cross-signed the CA whose self-signed certificate is the `trusted` root.
-/// Whoever trusts that root uses it instead, and ignores the rest of the chain.
+/// A verifier that trusts that root uses it instead, and ignores the rest of the chain.
 fn issuers_expiry_ms(chain: &[u8], trusted: Option<&[u8]>) -> i64 {
     let blocks: Vec<Pem> = pem::blocks(chain).flatten().skip(1).collect();
     let mut path: Vec<&[u8]> = blocks.iter().map(Pem::contents).collect();

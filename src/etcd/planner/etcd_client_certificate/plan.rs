@@ -17,18 +17,14 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
 /// certificates for replacement.
 pub fn renewing(view: &View) -> Desired {
     let mut desired = view.desired.clone();
-    let before = view.before.as_ref().map(|before| &before.renew_trigger);
-    let was_revocable = view.before.as_ref().is_some_and(|before| before.is_revocable);
+    let Some(before) = &view.before else { return desired };
+    let is_triggered =
+        desired.renew_trigger.is_some() && before.renew_trigger != desired.renew_trigger;
     // The refresh has verified them against the previous CA.
-    let has_other_ca = view
-        .before
-        .as_ref()
-        .is_some_and(|before| before.issuer.fingerprint != desired.issuer.fingerprint);
-    if has_other_ca || (desired.renew_trigger.is_some()
-        && before.is_some_and(|before| *before != desired.renew_trigger))
-        // Timers cannot renew a revocable certificate.
-        || (was_revocable && !desired.is_revocable)
-    {
+    let has_other_ca = before.issuer.fingerprint != desired.issuer.fingerprint;
+    // Timers cannot renew a revocable certificate.
+    let becomes_renewable = before.is_revocable && !desired.is_revocable;
+    if is_triggered || has_other_ca || becomes_renewable {
         let present = desired
             .nodes
             .keys()

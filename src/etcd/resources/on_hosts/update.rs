@@ -185,6 +185,7 @@ async fn try_update<K: Kind>(
 
     let (leaving, known) = (leaving::<K>(&context, change, desired), view.known.clone());
     let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));
+    let is_repair = view.is_repair();
     let run = async {
         let job = Job {
             target: &target,
@@ -205,9 +206,8 @@ async fn try_update<K: Kind>(
         let mut failure = diagnostics::run(&what, &error, next);
         // A permanently lost host must not keep a run from storing the settings that allow a
         // destroy, here and in dependent resources.
-        let is_as_before = before.as_ref().is_some_and(|before| !before.is_other(desired));
         let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
-        if !matches!(error, Error::Blocked(_)) || !is_as_before || !stores_settings {
+        if !matches!(error, Error::Blocked(_)) || !is_repair || !stores_settings {
             diagnostics.push(failure);
             return Err(diagnostics);
         }

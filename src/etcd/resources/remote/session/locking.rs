@@ -20,8 +20,9 @@
 //!
 //! Some changes need fewer hosts. An unreachable host does not count if its member was removed, or
 //! if a forced new cluster declares it lost. A CA needs only its active node, so that it can fail
-//! over. A destroy locks whichever hosts it reaches. An update of only the timers' helper disrupts
-//! nothing, and takes no such lock.
+//! over. A destroy locks whichever hosts it reaches, and so does the repair of a backup schedule or
+//! a client certificate. An update of only the timers' helper disrupts nothing, and takes no such
+//! lock.
 
 use std::{
     fmt::Display,
