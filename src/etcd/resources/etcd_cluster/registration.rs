@@ -1,7 +1,7 @@
 //! Keeps a cluster's entry in the register of its CA current.
 
 use model::Problems;
-use planner::etcd_cluster::Desired;
+use planner::etcd_cluster::{Desired, Registration};
 
 use super::{EtcdCluster, certify};
 use crate::{
@@ -26,23 +26,17 @@ pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluste
     }
 }
 
-/// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a
-/// backup that lacks it. A recovery without the state probes the nodes that the CA has recorded.
 async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Problems {
     let Some(former) = &prior.issuer else { return Problems::new() };
-    let keeps_issuer = former.issuer == desired.issuer;
-    let keeps_nodes = prior.desired.as_ref().is_some_and(|before| {
-        before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
-    });
-    if keeps_issuer && keeps_nodes {
-        return Problems::new();
-    }
-    if keeps_issuer || desired.change.former_issuer.is_none() {
-        return certify::enter(ca, desired).await;
-    }
-    let registered = desired.with(|next| next.issuer = former.issuer.clone());
-    match Hosts::known(ca.context(), &former.nodes) {
-        Ok(ca) => certify::forget(&ca, &registered).await,
-        Err(problems) => problems,
+    match Registration::after_change(desired, &former.issuer, prior.desired.as_ref()) {
+        Registration::Current => Problems::new(),
+        Registration::Enter => certify::enter(ca, desired).await,
+        Registration::LeaveFormerCa => {
+            let registered = desired.with(|next| next.issuer = former.issuer.clone());
+            match Hosts::known(ca.context(), &former.nodes) {
+                Ok(ca) => certify::forget(&ca, &registered).await,
+                Err(problems) => problems,
+            }
+        }
     }
 }

@@ -1,6 +1,31 @@
 //! The hosts on which a CA has registered a cluster.
 
-use crate::etcd_cluster::change::Desired;
+use crate::{etcd_cluster::change::Desired, pki::issuer::Issuer};
+
+/// What a completed change leaves to do in a CA's registry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Registration {
+    Current,
+    /// A recovery without the state probes the nodes that the CA has recorded, and a CA on new
+    /// hosts may have been restored from a backup that lacks the cluster.
+    Enter,
+    /// The new CA has registered the cluster by signing. The former one must release its name.
+    LeaveFormerCa,
+}
+
+impl Registration {
+    /// `former` and `before` are the CA and the configuration in the prior state.
+    pub fn after_change(desired: &Desired, former: &Issuer, before: Option<&Desired>) -> Self {
+        let keeps_nodes = before.is_some_and(|before| {
+            before.nodes == desired.nodes && before.renew_trigger == desired.renew_trigger
+        });
+        match *former == desired.issuer {
+            true if keeps_nodes => Self::Current,
+            false if desired.change.former_issuer.is_some() => Self::LeaveFormerCa,
+            _ => Self::Enter,
+        }
+    }
+}
 
 /// A cluster's entry in the consumer registry of a CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
