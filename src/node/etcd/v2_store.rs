@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{
     failure::Failed,
     files::root::Root,
-    proto::{FindV2ContentRequest, FindV2ContentResponse, failure::Kind},
+    proto::{FindV2ContentRequest, FindV2ContentResponse},
     system::{account, command},
 };
 
@@ -20,12 +20,6 @@ pub(crate) fn find(
     root: &Root,
     request: &FindV2ContentRequest,
 ) -> Result<FindV2ContentResponse, Failed> {
-    if !root.at(&request.binary).exists() {
-        let message = format!("{} is missing", request.binary);
-        return Err(Failed::new(Kind::CommandFailed, &request.binary, message).hint(
-            "Set version to the one that the members run, and apply to reinstall it. Then upgrade.",
-        ));
-    }
     let ids = account::ids(root, &request.user, &request.group)?;
     let words =
         ["check", "v2store", "--data-dir", &request.data_path, "--wal-dir", &request.wal_path];
@@ -35,18 +29,4 @@ pub(crate) fn find(
     let found = failed.0.output.iter().find_map(|line| line.get(line.find(FINDING_PREFIX)?..));
     let found = found.map(str::to_owned).ok_or(failed)?;
     Ok(FindV2ContentResponse { found })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::test_host::TestHost;
-
-    #[test]
-    fn a_deleted_etcdutl_is_reported_with_its_repair() {
-        let binary = "/opt/etcd/3.5.35/etcdutl".to_owned();
-        let request = FindV2ContentRequest { binary, ..FindV2ContentRequest::default() };
-        let failed = find(TestHost::new().root(), &request).expect_err("a missing binary");
-        assert!(failed.with_hint().contains("apply to reinstall it"), "{failed}");
-    }
 }

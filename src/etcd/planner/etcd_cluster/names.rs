@@ -79,6 +79,10 @@ pub fn binaries(version: &semver::Version) -> String {
     format!("/opt/etcd/{version}")
 }
 
+pub fn etcdutl(version: &semver::Version) -> String {
+    format!("{}/etcdutl", binaries(version))
+}
+
 /// The path of the snapshot taken before a change to `version`.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
     format!("{}{}.db", kept_before(cluster, version), version.patch)

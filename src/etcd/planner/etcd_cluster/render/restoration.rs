@@ -40,7 +40,7 @@ impl Restoration {
         let generation = sha256(format!("{} {backup}", trigger.unwrap_or_default()).as_bytes());
         Self {
             snapshot: names::restored(name, key),
-            binary: format!("{}/etcdutl", names::binaries(&desired.version)),
+            binary: names::etcdutl(&desired.version),
             member: names::member(name, key),
             initial_cluster: desired.initial_cluster(),
             token: format!("{}-{}", desired.token(), &generation[..8]),

@@ -463,6 +463,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let ancestors = desired.disks.ancestors().chain(desired.ancestors_of_directories());
     queries.extend(ancestors.map(|(_, path)| plain(path.to_owned())));
     queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
+    queries.extend(desired.change.former_version.as_ref().map(names::etcdutl).map(plain));
     let directories = desired.shared_directories().into_iter().map(|(path, _)| path.to_owned());
     let mut of_binaries = names::binary_directories(&desired.version);
     of_binaries.push(desired.binary_link().0);

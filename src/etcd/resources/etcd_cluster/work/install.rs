@@ -44,22 +44,48 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         defers_step_cli: bool,
     ) -> Result<Ensure, HostError> {
+        let installed = self.install_release(self.desired, key, defers_step_cli).await?;
+        held(&self.archives).extend([installed.archive]);
+        Ok(installed.ensure)
+    }
+
+    /// Reinstalls the version that an upgrade starts from.
+    pub(super) async fn reinstall_former(
+        &self,
+        key: &NodeKey,
+        version: &semver::Version,
+    ) -> Result<Ensure, HostError> {
+        let former = self.desired.with(|former| {
+            former.version = version.clone();
+            // `release_sha256` describes the new version.
+            former.archives = former.archives.clone().of_cluster([].into());
+        });
+        self.install_release(&former, key, false).await?;
+        // The operators' links must point to the new version again.
+        self.install(key, false).await?;
+        Ok(Ensure::Added)
+    }
+
+    async fn install_release(
+        &self,
+        desired: &Desired,
+        key: &NodeKey,
+        defers_step_cli: bool,
+    ) -> Result<binaries::Installed, HostError> {
         let machine = held(&self.last).host(key).map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
         let installation = binaries::Installation {
             owner: &self.owner(),
-            id: &self.desired.id,
+            id: &desired.id,
             project: Project::Etcd,
-            version: &self.desired.version,
-            unit_link: &self.desired.binary_link().0,
+            version: &desired.version,
+            unit_link: &desired.binary_link().0,
             machine: &machine,
-            address: self.desired.nodes.get(key).map(|node| node.address),
-            archives: &self.desired.archives,
+            address: desired.nodes.get(key).map(|node| node.address),
+            archives: &desired.archives,
             defers_step_cli,
         };
-        let installed = binaries::install(self.hosts, key, &installation).await?;
-        held(&self.archives).extend([installed.archive]);
-        Ok(installed.ensure)
+        binaries::install(self.hosts, key, &installation).await
     }
 
     /// Completes the deferred installations. A later wave repeats those that fail.

@@ -262,7 +262,12 @@ impl ClusterWork<'_> {
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
-            Step::InstallBinaries { node, .. } => self.install(node, defers_step_cli).await,
+            Step::InstallBinaries { node, version } => match &self.desired.change.former_version {
+                Some(former) if *version != self.desired.version.to_string() => {
+                    self.reinstall_former(node, former).await
+                }
+                _ => self.install(node, defers_step_cli).await,
+            },
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, requires_restart } => {
                 let phase = held(&self.notes).phase();

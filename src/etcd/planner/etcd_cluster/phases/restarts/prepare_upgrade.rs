@@ -17,7 +17,17 @@ const MAX_SNAPSHOT_AGE_MS: i64 = 3_600_000;
 const LAST_MINOR_WITH_V2: u64 = 5;
 
 pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    plan.extend(snapshot_first(state));
+    let Some(snapshot) = snapshot_first(state) else { return };
+    if let Some(former) = &state.desired.change.former_version {
+        // Only the configured version's binaries are repaired as drift.
+        for (key, binary) in v2_checks(state) {
+            let is_deleted = state.host(key).is_some_and(|host| !host.files.contains_key(&binary));
+            if is_deleted && binary == names::etcdutl(former) {
+                plan.push(Step::InstallBinaries { node: key.clone(), version: former.to_string() });
+            }
+        }
+    }
+    plan.push(snapshot);
 }
 
 /// Enables or cancels a downgrade.
@@ -40,13 +50,13 @@ pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
         // The next patch release may be the first whose check also reads the write-ahead log.
         let version =
             if desired.version.minor == LAST_MINOR_WITH_V2 { &desired.version } else { &runs };
-        Some((key, format!("{}/etcdutl", names::binaries(version))))
+        Some((key, names::etcdutl(version)))
     };
     state.nodes().filter(|key| leaves && state.has_data(key)).filter_map(check).collect()
 }
 
 /// Takes a snapshot before the first member runs another version, unless a host already has one.
-pub(crate) fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
+fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
     let desired = state.desired;
     let kept = names::kept(&desired.name, &desired.version);
     let mut nodes = state.nodes();
