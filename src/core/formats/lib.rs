@@ -6,33 +6,20 @@
 
 #![expect(missing_docs, reason = "items whose name says everything have no doc comment")]
 
-pub mod alarm;
 pub mod backup;
-pub mod ca;
-pub mod configuration;
 pub mod digest;
-pub mod divergence;
-pub mod domain;
 pub mod duration;
 pub mod endpoint;
 pub mod error;
-pub mod etcd_request;
+pub mod etcd;
 pub mod generation;
-pub mod health;
-pub mod identity;
-pub mod issuer;
 mod keywords;
-pub mod member;
 pub mod metrics;
 pub mod mutex;
 pub mod name;
-pub mod pem;
-pub mod pin;
+pub mod pki;
 #[cfg(test)]
 mod properties;
-pub mod quorum;
-pub mod revocation;
-pub mod role;
 pub mod system_user;
 pub mod text;
 pub mod timestamp;

@@ -10,9 +10,10 @@ use crate::{
         delta::{Entry, Kind, RecoveryTarget, Timeline},
         etcd_ansible::FileName,
     },
-    member,
+    etcd::member,
     name::{Name, NodeKey},
-    revocation, text,
+    pki::revocation,
+    text,
     timestamp::rfc3339,
 };
 

@@ -15,7 +15,7 @@ use aws_smithy_runtime_api::client::{
     orchestrator::HttpRequest,
     runtime_components::RuntimeComponents,
 };
-use formats::{backup::Proxy, pem};
+use formats::{backup::Proxy, pki::pem};
 use rustls::pki_types::CertificateDer;
 
 use crate::{

@@ -4,7 +4,7 @@ mod verifier;
 
 use std::sync::Arc;
 
-use formats::{pem, text::normalize_pem};
+use formats::{pki::pem, text::normalize_pem};
 use rustls::{
     ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier, client::WantsClientCert,
     crypto::aws_lc_rs::default_provider, pki_types::CertificateDer,

@@ -29,4 +29,10 @@ mod properties;
 pub mod release;
 pub mod symptom;
 
-pub use formats::{digest, name, pin, quorum, revocation, system_user, text, timestamp};
+pub use formats::{
+    digest,
+    etcd::quorum,
+    name,
+    pki::{pin, revocation},
+    system_user, text, timestamp,
+};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use formats::{
     backup::{Job, delta::Entry},
-    member,
+    etcd::member,
 };
 use tokio::{task::spawn_blocking, time::sleep};
 

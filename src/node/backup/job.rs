@@ -6,7 +6,7 @@ use formats::{
         delta::{PROGRESS_FORMAT, Progress, progress_file},
         record_file,
     },
-    member,
+    etcd::member,
     name::Name,
 };
 

@@ -438,7 +438,7 @@ fn reserve_ports() -> io::Result<([u16; 2], [TcpListener; 2])> {
 /// Adapts a member's configuration for a single-member cluster on loopback.
 fn standalone_configuration(text: &str, data: &str, client: &str, peer: &str) -> String {
     // The backup may have no authentication, and other users of the host can reach loopback.
-    let text = formats::member::requiring_certificates(text);
+    let text = formats::etcd::member::requiring_certificates(text);
     let is_own = |line: &&str| IDENTITY_OPTIONS.iter().any(|name| line.starts_with(name));
     let kept = text.lines().filter(|line| !is_own(line));
     let kept: String = kept.flat_map(|line| [line, "\n"]).collect();

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use formats::{
-    alarm::Alarm,
     backup::Job,
-    divergence::{Position, Verdict},
-    health::MemberHealth,
+    etcd::{
+        alarm::Alarm,
+        divergence::{Position, Verdict},
+        health::MemberHealth,
+    },
     name::Name,
-    revocation,
+    pki::revocation,
 };
 use futures::future::join_all;
 

@@ -4,8 +4,8 @@ use std::os::unix::fs::MetadataExt as _;
 
 use formats::{
     backup::{CaMarker, Fence, Job, Secrets, job_file},
+    etcd::member,
     generation::Generation,
-    member,
 };
 
 use super::{

@@ -1,7 +1,7 @@
 //! A connection to one member.
 
 use etcd_client::{Client, GetOptions};
-use formats::etcd_request::{self, AUTH_STATUS, Minor};
+use formats::etcd::etcd_request::{self, AUTH_STATUS, Minor};
 use tonic::{
     Status,
     body::Body,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::{configuration::Configuration, endpoint::Endpoint};
+use formats::{endpoint::Endpoint, etcd::configuration::Configuration};
 
 use crate::{
     files::{bounded, root::Root},

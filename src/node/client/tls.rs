@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use formats::{pem, pin::Pin, role::ROOT_USER};
+use formats::pki::{pem, pin::Pin, role::ROOT_USER};
 use rustls::{
     ClientConfig,
     crypto::aws_lc_rs,

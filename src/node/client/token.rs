@@ -12,7 +12,7 @@ use aws_lc_rs::{
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use etcd_client::Channel;
-use formats::{member::token_key_beside, role::ROOT_USER};
+use formats::{etcd::member::token_key_beside, pki::role::ROOT_USER};
 use tonic::{
     Status,
     body::Body,

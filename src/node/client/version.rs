@@ -5,7 +5,7 @@
 
 use std::{future::poll_fn, pin::pin};
 
-use formats::etcd_request::Minor;
+use formats::etcd::etcd_request::Minor;
 use serde::Deserialize;
 use tonic::{
     body::Body,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use formats::{
     name::Name,
-    revocation::{self, MAX_SERIALS},
+    pki::revocation::{self, MAX_SERIALS},
 };
 use rcgen::{
     CertificateParams, CertificateRevocationListParams, DistinguishedName, DnType, Issuer,

@@ -1,7 +1,7 @@
 //! The key with which a cluster's members sign and verify tokens (ADR 25). It is generated on one
 //! host, and encrypted on its way to the others.
 
-use formats::member::TOKEN_KEY_SUFFIX;
+use formats::etcd::member::TOKEN_KEY_SUFFIX;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 
 use crate::{

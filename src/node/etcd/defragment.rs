@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use formats::member::{self, Placed};
+use formats::etcd::member::{self, Placed};
 use tokio::task::spawn_blocking;
 
 use super::{local, membership::connect, spare};

@@ -2,7 +2,7 @@
 
 use std::{os::unix::process::CommandExt as _, path::Path, process::Command};
 
-use formats::member::{cluster_of, is_run_by_another_tool};
+use formats::etcd::member::{cluster_of, is_run_by_another_tool};
 
 use super::local;
 use crate::{failure::Failed, files::root::Root, proto::EtcdQuery, state::ledger::Ledger};

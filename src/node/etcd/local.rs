@@ -1,6 +1,6 @@
 //! How a command that systemd or an operator runs finds the member on its host.
 
-use formats::{
+use formats::etcd::{
     configuration::Configuration,
     member::{CONFIGURATION_SUFFIX, Placed, placed},
 };

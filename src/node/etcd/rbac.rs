@@ -3,7 +3,7 @@
 use etcd_client::{
     Client, Error, Permission, PermissionType, RoleRevokePermissionOptions, UserAddOptions,
 };
-use formats::{etcd_request::USER_ADD, role::ROOT_USER};
+use formats::{etcd::etcd_request::USER_ADD, pki::role::ROOT_USER};
 
 use crate::{
     client::{Connection, authenticates_as_root, etcd_failed, has_token_key},

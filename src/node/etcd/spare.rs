@@ -1,6 +1,6 @@
 //! Whether a cluster can spare the member on this host, for work that no apply coordinates.
 
-use formats::{alarm::Alarm, quorum::Quorum};
+use formats::etcd::{alarm::Alarm, quorum::Quorum};
 use futures::future::join_all;
 
 use super::membership::move_leader;

@@ -1,7 +1,7 @@
 //! Reads a member's status and the alarms of its cluster.
 
 use etcd_client::{AlarmAction, AlarmMember, AlarmType, Client, Error, StatusResponse};
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use crate::proto::{EtcdAlarm, EtcdFact};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use formats::pem;
+use formats::pki::pem;
 
 use crate::{
     failure::{Failed, chain},

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use etcd_client::{GetOptions, StatusResponse};
-use formats::{
+use formats::etcd::{
     alarm::Alarm,
     etcd_request::Minor,
     health::{MemberHealth, Probe},
@@ -174,7 +174,7 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     Ok(())
 }
 
-/// See [`formats::divergence`]. A change of the leader, or a restart in between, gives none.
+/// See [`formats::etcd::divergence`]. A change of the leader, or a restart in between, gives none.
 fn position(first: &StatusResponse, second: &StatusResponse) -> Option<LogPosition> {
     let (first_index, last_index) = (first.raft_applied_index(), second.raft_index());
     let is_steady = first.leader() == second.leader() && (1..=last_index).contains(&first_index);

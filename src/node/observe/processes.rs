@@ -10,7 +10,7 @@ use std::{
 
 use formats::{
     backup::{Job, job_file},
-    member,
+    etcd::member,
 };
 
 use super::v2_keys;

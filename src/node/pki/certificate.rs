@@ -7,7 +7,7 @@ use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
 use super::x509;
 use formats::{
-    pem::{self, Pem},
+    pki::pem::{self, Pem},
     timestamp::rfc3339,
 };
 

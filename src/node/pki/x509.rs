@@ -2,7 +2,7 @@
 
 use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
-use formats::pem::{self, Pem};
+use formats::pki::pem::{self, Pem};
 use rcgen::{KeyPair, PublicKeyData};
 use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use x509_parser::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::member::STEP_CALL;
+use formats::etcd::member::STEP_CALL;
 
 use super::{call::panicked, service::Service};
 use crate::{

@@ -11,8 +11,8 @@
 use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt, path::PathBuf};
 
 use formats::{
-    ca::{CONFIGURATION, INTERMEDIATE, ROOT},
-    member::may_have_read,
+    etcd::member::may_have_read,
+    pki::ca::{CONFIGURATION, INTERMEDIATE, ROOT},
 };
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ mod renewer;
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
-use formats::{member, pem, unit_state::LoadState};
+use formats::{etcd::member, pki::pem, unit_state::LoadState};
 
 use crate::{
     ensure::{self, DesiredFile, Sharing},

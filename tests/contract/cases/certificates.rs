@@ -198,7 +198,7 @@ async fn member_files(site: &Site<'_>, out: &mut Transcript) {
         .ok();
     }
     assert_eq!(
-        formats::revocation::parse(&site.read(1, "/etc/etcd/etcd-k8s-revoked-serials").await),
+        formats::pki::revocation::parse(&site.read(1, "/etc/etcd/etcd-k8s-revoked-serials").await),
         [7, 9].into()
     );
 }

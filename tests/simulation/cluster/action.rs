@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 use tokio::time::sleep;
 
 use super::{

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use formats::{
-    ca::{Manifest, Part},
     name::NodeKey,
+    pki::ca::{Manifest, Part},
 };
 use node::proto::{CaFact, CaQuery, Consumer, InitialiseCaRequest, failure::Kind};
 use serde::{Deserialize, Serialize};

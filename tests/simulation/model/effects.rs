@@ -2,7 +2,7 @@
 
 use formats::{
     name::{Name, NodeKey},
-    revocation,
+    pki::revocation,
 };
 use node::proto::{EtcdQuery, Outcome, control_unit_request::Verb, failure::Kind, item::Item};
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 use tokio::sync::watch;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Names and paths on the hosts. They are spelled out here because every release has to keep them.
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 
 pub(crate) const CLUSTER: &str = "k8s";
 /// The cluster's name in the ledger.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 use node::proto::{CertificateFact, CertificateQuery, EtcdQuery};
 use planner::host::rendered_file::sha256;
 use tokio::sync::watch;

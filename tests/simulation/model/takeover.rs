@@ -1,7 +1,7 @@
 //! A cluster that another tool runs, and the helper calls that take it over
 //! (`src/node/takeover.rs`).
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 use node::proto::{CertificateFact, EtcdProcess, TakeOverRequest, failure::Kind};
 
 use super::{

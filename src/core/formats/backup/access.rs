@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{history::Lineage, listed::Listed, manifest::Manifest};
 use crate::digest::sha256;
-use crate::identity::ClusterIdentity;
+use crate::etcd::identity::ClusterIdentity;
 
 /// The subfolder of a cluster's folder that has the records.
 pub const FOLDER: &str = "access/";

@@ -41,7 +41,7 @@ use super::{
     name::BackupName,
     retention::{Rehearsed, complete, rehearsed},
 };
-use crate::identity::{ClusterIdentity, Relation};
+use crate::etcd::identity::{ClusterIdentity, Relation};
 
 /// By how much the clock of a host may be ahead of the store's.
 const MAX_SKEW_S: i64 = 3600;

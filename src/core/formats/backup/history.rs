@@ -2,7 +2,7 @@
 //! A history is all that one [`ClusterIdentity`] has written there.
 
 use super::listed::Listed;
-use crate::identity::{ClusterIdentity, Relation};
+use crate::etcd::identity::{ClusterIdentity, Relation};
 
 /// The subfolder of a cluster's folder that has the markers.
 pub(super) const MARKERS: &str = "incarnations/";

@@ -5,7 +5,7 @@ use std::{fmt, ops::Not};
 use serde::{Deserialize, Serialize};
 
 use super::{compression::Compression, name::folder, tiers::Tiers};
-use crate::identity::ClusterIdentity;
+use crate::etcd::identity::ClusterIdentity;
 use crate::{
     digest::sha256,
     name::{Name, NodeKey},
@@ -134,7 +134,7 @@ impl Job {
 pub fn source_owner(cluster: &Name, is_ca: bool) -> String {
     match cluster.as_str().strip_prefix("ca-") {
         Some(ca) if is_ca => format!("etcd_step_ca/{ca}"),
-        _ => crate::member::owner(cluster),
+        _ => crate::etcd::member::owner(cluster),
     }
 }
 

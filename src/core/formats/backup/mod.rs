@@ -19,7 +19,7 @@ mod retention;
 mod tiers;
 
 pub use crate::{
-    identity::{ClusterIdentity, Relation},
+    etcd::identity::{ClusterIdentity, Relation},
     timestamp::rfc3339 as instant,
 };
 pub use ca_marker::CaMarker;

@@ -4,7 +4,7 @@ use time::{
     OffsetDateTime, format_description::StaticFormatDescription, macros::format_description,
 };
 
-use crate::{identity::ClusterIdentity, name::Name};
+use crate::{etcd::identity::ClusterIdentity, name::Name};
 
 /// The subfolder of a cluster's folder in which hosts claim the next backup.
 pub const CLAIMS: &str = "claims/";

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::{
-    role::Role,
+    pki::role::Role,
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
 use model::{Problem, Problems};

@@ -37,7 +37,7 @@ pub use change::ca_rotation::{Overlap, QuorumExceptions};
 pub use change::former::{Former, FormerPlace};
 pub use change::operation::Operation;
 pub use change::{Change, Desired, Predecessor};
-pub use formats::role::{Role, common_name, is_scope, may_have};
+pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
 pub use phases::members::move_leader::{limits_drain, tolerates_short_drain};
 pub use phases::plan::plan;
@@ -104,7 +104,7 @@ pub use takeover::{
 };
 
 pub use crate::observation::observed::Observed;
-pub(crate) use formats::role::is_reserved;
+pub(crate) use formats::pki::role::is_reserved;
 pub use planning::private_state::TooNew;
 pub(crate) use render::certificate::split_sans;
 pub use state::quota::NEARLY_FULL_PERCENT;

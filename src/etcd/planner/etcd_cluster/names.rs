@@ -7,7 +7,7 @@ use crate::{
     system_user,
 };
 
-pub use formats::member::{DRAIN_UNIT, HOME, owner};
+pub use formats::etcd::member::{DRAIN_UNIT, HOME, owner};
 
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";

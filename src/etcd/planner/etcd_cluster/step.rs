@@ -3,7 +3,7 @@
 pub(crate) mod summary;
 mod text;
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! The checks that keep a change from locking out the provider, or removing access that the plan
 //! did not mention.
 
-use formats::{etcd_request::Minor, role::ROOT_USER};
+use formats::{etcd::etcd_request::Minor, pki::role::ROOT_USER};
 use model::{Path, Problems};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::role::{self, ROOT_USER};
+use formats::pki::role::{self, ROOT_USER};
 use model::{Attr, AttributeName, Path, Problems, field::Field as _};
 
 use super::{

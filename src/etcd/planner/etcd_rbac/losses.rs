@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::role::ROOT_USER;
+use formats::pki::role::ROOT_USER;
 use model::{Path, Problems};
 
 use super::{

@@ -5,7 +5,7 @@ use std::{
     fmt,
 };
 
-use formats::role::ROOT_USER;
+use formats::pki::role::ROOT_USER;
 use serde::{Deserialize, Serialize};
 
 /// The `range_end` of a range that has no end. It is also the lowest possible key.

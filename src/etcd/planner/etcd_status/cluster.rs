@@ -8,7 +8,7 @@ use super::{
     dependent::{Backup, Dependent},
     timestamp::Timestamp,
 };
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},

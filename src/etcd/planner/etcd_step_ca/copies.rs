@@ -1,6 +1,6 @@
 //! Chooses the node with the authoritative keys, and compares the other nodes' copies with them.
 
-use formats::ca::Part;
+use formats::pki::ca::Part;
 
 use super::{
     desired::Desired,

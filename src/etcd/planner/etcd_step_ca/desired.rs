@@ -171,7 +171,8 @@ impl Desired {
     /// The sorted names and addresses at which step-ca is reached.
     pub fn dns_names(&self) -> Vec<String> {
         let domain = self.certificate_domain.as_deref();
-        let mut names = vec![formats::domain::below(reserved_ca_name(self.name.as_str()), domain)];
+        let mut names =
+            vec![formats::pki::domain::below(reserved_ca_name(self.name.as_str()), domain)];
         for node in self.nodes.values() {
             names.extend([node.advertise.clone(), node.address.to_string()]);
             names.extend(node.server_sans.clone());

@@ -3,8 +3,8 @@
 //! blocker.
 
 use formats::{
-    ca::{CONFIGURATION, INTERMEDIATE, Part, ROOT},
-    member::TIMER_HELPER,
+    etcd::member::TIMER_HELPER,
+    pki::ca::{CONFIGURATION, INTERMEDIATE, Part, ROOT},
 };
 
 use super::{

@@ -1,7 +1,7 @@
 //! Names and paths of a CA on a host.
 
-use formats::ca::stem;
-pub use formats::ca::{directory, owner, user};
+use formats::pki::ca::stem;
+pub use formats::pki::ca::{directory, owner, user};
 
 use crate::{
     name::Name,

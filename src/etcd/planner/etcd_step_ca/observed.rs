@@ -1,6 +1,6 @@
 //! The observed state of a CA.
 
-pub use formats::ca::Manifest;
+pub use formats::pki::ca::Manifest;
 
 pub use crate::observation::observed::Observed;
 

@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use formats::member::HOME;
+use formats::etcd::member::HOME;
 
 use crate::observation::facts::HostFacts;
 

@@ -17,7 +17,7 @@ const FOR_ALL: [&str; 2] = ["service.d", "timer.d"];
 pub(crate) fn own(unit: &UnitFact) -> Vec<&str> {
     let directory = |path: &str| path.rsplit('/').nth(1).unwrap_or_default().to_owned();
     let paths = unit.drop_ins.iter().map(String::as_str);
-    let paths = paths.filter(|path| !path.ends_with(formats::member::DRAIN_DROP_IN));
+    let paths = paths.filter(|path| !path.ends_with(formats::etcd::member::DRAIN_DROP_IN));
     paths.filter(|path| !FOR_ALL.contains(&directory(path).as_str())).collect()
 }
 

@@ -4,7 +4,7 @@
 //! in between. The units therefore let the helper record the edits at each start (ADR 45), and one
 //! that affects the service is drift until the next restart.
 
-use formats::member::TIMER_HELPER;
+use formats::etcd::member::TIMER_HELPER;
 
 use super::rendered_file::{RenderedFile, unit_path};
 use crate::observation::facts::HostFacts;

@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::member::TIMER_HELPER;
+use formats::etcd::member::TIMER_HELPER;
 use model::Problem;
 
 /// What an unreachable host means for a cluster or a CA.

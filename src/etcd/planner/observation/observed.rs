@@ -5,7 +5,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use formats::revocation;
+use formats::pki::revocation;
 use planning::private_state::{self, TooNew};
 use serde::{Deserialize, Serialize};
 

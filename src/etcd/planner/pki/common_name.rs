@@ -1,6 +1,6 @@
 //! The common name of a client certificate, which etcd uses as the user name.
 
-use formats::role::{self, ROOT_USER, Role};
+use formats::pki::role::{self, ROOT_USER, Role};
 use model::{AttributeName, Problems};
 
 use crate::name::Name;

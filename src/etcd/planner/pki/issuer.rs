@@ -1,6 +1,6 @@
 //! The issuer: a cluster's reference to its CA, and the files about it on the cluster's hosts.
 
-pub use formats::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
+pub use formats::pki::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
 
 use formats::endpoint::Endpoint;
 

@@ -71,7 +71,7 @@ impl NameConstraints {
 pub(crate) fn check_domain(domain: Option<&str>, problems: &mut Problems) {
     let is_valid = |domain: &str| {
         let is_plain = domain == domain.trim_matches('.').to_ascii_lowercase()
-            && !formats::role::is_reserved(domain);
+            && !formats::pki::role::is_reserved(domain);
         address::is_name(domain)
             && domain.parse::<IpAddr>().is_err()
             && domain.len() <= 150

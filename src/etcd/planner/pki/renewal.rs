@@ -8,7 +8,7 @@ use crate::{
     timestamp::rfc3339,
 };
 
-pub use formats::member::TIMER_HELPER;
+pub use formats::etcd::member::TIMER_HELPER;
 
 /// A certificate that a timer renews.
 pub(crate) struct Renewal<'a> {

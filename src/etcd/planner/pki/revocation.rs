@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use formats::{
-    configuration::Configuration,
-    quorum::Quorum,
-    revocation::{OPTION, list_path},
+    etcd::{configuration::Configuration, quorum::Quorum},
+    pki::revocation::{OPTION, list_path},
 };
 use model::{AttributeName, Problems};
 

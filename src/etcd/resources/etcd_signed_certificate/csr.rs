@@ -1,6 +1,6 @@
 //! Validates the user's certificate signing request.
 
-use formats::pem;
+use formats::pki::pem;
 use model::Problem;
 use planner::{etcd_signed_certificate::Config, text::normalize_pem};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};

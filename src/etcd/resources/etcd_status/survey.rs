@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use formats::member::STEP_CALL;
+use formats::etcd::member::STEP_CALL;
 use futures::future::join_all;
 use host::{
     SshTarget,

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use formats::pem;
+use formats::pki::pem;
 use host::{
     Secret,
     proto::{CaQuery, ExternalCa, ObserveRequest, SignRequest},

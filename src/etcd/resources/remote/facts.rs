@@ -7,9 +7,8 @@ use std::{
 };
 
 use formats::{
-    alarm::Alarm,
-    divergence::Position,
-    pem,
+    etcd::{alarm::Alarm, divergence::Position},
+    pki::pem,
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};

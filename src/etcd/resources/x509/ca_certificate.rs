@@ -1,6 +1,6 @@
 //! Parses CA certificates and keys from the configuration.
 
-use formats::{digest::sha256, pem};
+use formats::{digest::sha256, pki::pem};
 use planner::{
     pki::{
         certificate::Certificate,

@@ -1,6 +1,6 @@
 //! Extracts a CA's root certificate from untrusted text.
 
-use formats::{digest::sha256, pem};
+use formats::{digest::sha256, pki::pem};
 use model::{AttributeName, List, Problem, Problems};
 use planner::pki::trusted_roots::Roots;
 

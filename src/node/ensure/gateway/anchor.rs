@@ -5,7 +5,7 @@
 //! The DER is edited directly, because Go compares subjects byte by byte and rcgen does not
 //! preserve every subject.
 
-use formats::pem;
+use formats::pki::pem;
 use x509_parser::asn1_rs::{Any, FromDer};
 
 const SEQUENCE: u8 = 0x30;

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use etcd_client::LeaseGrantOptions;
-use formats::{member::TIMER_HELPER, timestamp::rfc3339};
+use formats::{etcd::member::TIMER_HELPER, timestamp::rfc3339};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::{member, name::Name, unit_state::UnitFileState};
+use formats::{etcd::member, name::Name, unit_state::UnitFileState};
 
 use crate::{
     etcd::local,

@@ -16,7 +16,7 @@ use std::{
 };
 
 use formats::{
-    member::{DRAIN_UNIT as UNIT, TIMER_HELPER},
+    etcd::member::{DRAIN_UNIT as UNIT, TIMER_HELPER},
     unit_state::ActiveState,
 };
 use tokio::time::sleep;

@@ -7,7 +7,7 @@
 
 use std::fs;
 
-use formats::member::DRAIN_DROP_IN;
+use formats::etcd::member::DRAIN_DROP_IN;
 
 use crate::{
     failure::Failed,

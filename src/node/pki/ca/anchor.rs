@@ -7,7 +7,7 @@
 use std::{error::Error, path::Path};
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use formats::pem;
+use formats::pki::pem;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, DnValue, IsCa, KeyIdMethod,
     KeyPair, KeyUsagePurpose, PublicKeyData as _,

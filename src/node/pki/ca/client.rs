@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use formats::pem;
+use formats::pki::pem;
 use provisioner::http::{MAX_RESPONSE_BYTES, text_up_to};
 use rustls::{
     ClientConfig,
@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 fn below_domain(name: &ServerName<'static>, certificate: &[u8]) -> Option<ServerName<'static>> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let (names, ..) = x509::names_of(&parsed.subject_alternative_name().ok()??.value.general_names);
-    names.into_iter().find(|own| formats::domain::strip(own) == name.to_str())?.try_into().ok()
+    names.into_iter().find(|own| formats::pki::domain::strip(own) == name.to_str())?.try_into().ok()
 }
 
 /// A client that does not verify the server. Only for fetching a root whose fingerprint is known.

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use formats::issuer::is_reserved_ca_name;
+use formats::pki::issuer::is_reserved_ca_name;
 use provisioner::token;
 use rcgen::KeyPair;
 use serde::Deserialize;

@@ -1,7 +1,7 @@
 //! Validates a CSR: it must contain exactly the expected names, and none that belongs to another
 //! cluster.
 
-use formats::{pem, role::may_have};
+use formats::pki::{pem, role::may_have};
 use x509_parser::{
     certification_request::X509CertificationRequest, extensions::ParsedExtension, prelude::FromDer,
 };

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use formats::{ca::user, pem};
+use formats::pki::{ca::user, pem};
 use rcgen::KeyPair;
 
 use super::{

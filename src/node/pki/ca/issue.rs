@@ -7,9 +7,11 @@
 use std::io::{self, Read};
 
 use formats::{
-    ca::{self, Manifest},
     name::Name,
-    role::{Role, common_name},
+    pki::{
+        ca::{self, Manifest},
+        role::{Role, common_name},
+    },
 };
 
 use super::{consumers::Register, short_lived, sign::check_active};

@@ -32,7 +32,7 @@ pub(crate) use sign::{is_standby, sign, test_provisioner_key};
 pub(crate) use signing_key::{test_root_key, test_signing};
 pub(crate) use transfer::{pack, parts, place, seal, test_archive};
 
-pub(crate) use formats::ca::{CONFIGURATION, INTERMEDIATE, ROOT};
+pub(crate) use formats::pki::ca::{CONFIGURATION, INTERMEDIATE, ROOT};
 
 /// The CSR for the intermediate. Only a CA that is its own trust anchor has one.
 pub(crate) const REQUEST: &str = "certs/intermediate_ca.csr";

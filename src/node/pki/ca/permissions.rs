@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use formats::ca::user;
+use formats::pki::ca::user;
 
 use super::{CONFIGURATION, INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REGISTER, REQUEST, ROOT};
 use crate::{

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use formats::pem;
+use formats::pki::pem;
 use rcgen::PublicKeyData as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};

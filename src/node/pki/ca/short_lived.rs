@@ -8,7 +8,7 @@
 
 use std::{error::Error, path::Path};
 
-use formats::{pem, role::ROOT_USER};
+use formats::pki::{pem, role::ROOT_USER};
 use rcgen::{
     CertificateParams, CustomExtension, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer,
     KeyUsagePurpose, SanType, SubjectPublicKeyInfo,

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use formats::ca::Manifest;
+use formats::pki::ca::Manifest;
 use provisioner::{
     http::reason,
     token::{self, Grant, Signer},

@@ -13,7 +13,7 @@ use aws_lc_rs::{
         ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey,
     },
 };
-use formats::pem;
+use formats::pki::pem;
 use md5::{Digest as _, Md5};
 use rcgen::PublicKeyData as _;
 use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};

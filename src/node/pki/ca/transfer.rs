@@ -11,7 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use formats::{ca::Part, pem};
+use formats::pki::{ca::Part, pem};
 
 use super::{
     INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REGISTER, ROOT, initialise,

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use formats::{
-    member::cluster_of,
+    etcd::member::cluster_of,
     metrics::{CERTIFICATES_FILE, Gauges, REPORT_FILE},
     mutex::held,
 };

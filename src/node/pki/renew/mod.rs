@@ -20,7 +20,7 @@ use std::{
 };
 
 use formats::{
-    issuer::{IssuerFile, reserved_ca_name},
+    pki::issuer::{IssuerFile, reserved_ca_name},
     timestamp::rfc3339,
 };
 use futures::{StreamExt as _, stream::FuturesUnordered};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{member, name::NodeKey, revocation};
+use formats::{etcd::member, name::NodeKey, pki::revocation};
 use node::proto::{EtcdQuery, SnapshotSource, StageHeader, StageSnapshotResponse, failure::Kind};
 use planner::host::rendered_file::sha256;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{backup::access, member::token_key_beside, name::NodeKey, role::Role};
+use formats::{backup::access, etcd::member::token_key_beside, name::NodeKey, pki::role::Role};
 use node::proto::{
     ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacResponse,
     change_rbac_request::Action, failure::Kind,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::{name::NodeKey, role::Role};
+use formats::{name::NodeKey, pki::role::Role};
 use planner::host::rendered_file::sha256;
 use semver::Version;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::revocation;
+use formats::pki::revocation;
 
 use super::Check;
 use crate::{

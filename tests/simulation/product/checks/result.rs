@@ -47,7 +47,7 @@ fn check(world: &World, user: &User) -> Result<(), String> {
         world.hosts[key]
             .files
             .get(names::REVOKED)
-            .map(|file| formats::revocation::parse(&file.content))
+            .map(|file| formats::pki::revocation::parse(&file.content))
             .unwrap_or_default()
     };
     for key in members.keys() {

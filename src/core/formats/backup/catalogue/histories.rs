@@ -13,7 +13,7 @@ use crate::{
         access::RecordName,
         history::{Fence, Lineage},
     },
-    identity::{ClusterIdentity, Relation},
+    etcd::identity::{ClusterIdentity, Relation},
 };
 
 impl Catalogue {

@@ -263,7 +263,7 @@ mod tests {
     use crate::observation::observed::Planned;
     use std::collections::BTreeSet;
 
-    use formats::{alarm::Alarm, role::Role};
+    use formats::{etcd::alarm::Alarm, pki::role::Role};
     use property::assert_error;
 
     use super::*;

@@ -1,6 +1,6 @@
 //! The three certificates of a member and their keys.
 
-use formats::role::{ROOT_USER, Role};
+use formats::pki::role::{ROOT_USER, Role};
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! Drift: the differences between the configuration and the observed hosts.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{configuration::Configuration, member::may_have_read};
+use formats::etcd::{configuration::Configuration, member::may_have_read};
 
 use crate::{
     config::node::Node,

@@ -1,7 +1,7 @@
 //! Findings about the member itself: its membership, data, unit, health and options.
 
 use crate::observation::facts::EtcdFact;
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     config::node::Node,

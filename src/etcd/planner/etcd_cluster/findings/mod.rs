@@ -16,7 +16,7 @@ mod token_key;
 
 use std::collections::BTreeMap;
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     config::node::Node,

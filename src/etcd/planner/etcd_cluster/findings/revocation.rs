@@ -1,6 +1,6 @@
 //! Revocation lists that are missing, edited, or behind those of other members.
 
-use formats::revocation::{copy_path, crl_path, list_path, parse};
+use formats::pki::revocation::{copy_path, crl_path, list_path, parse};
 
 use crate::{
     etcd_cluster::{
@@ -35,7 +35,7 @@ pub(super) fn lists(state: &ClusterState<'_>, host: &HostFacts) -> Vec<Finding> 
 mod tests {
     use std::collections::BTreeSet;
 
-    use formats::revocation::render;
+    use formats::pki::revocation::render;
 
     use super::*;
     use crate::{

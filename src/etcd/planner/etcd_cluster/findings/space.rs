@@ -1,7 +1,7 @@
 //! Keeps databases below their quota, and disarms the NOSPACE alarm, during which etcd refuses
 //! writes.
 
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use crate::{
     etcd_cluster::{

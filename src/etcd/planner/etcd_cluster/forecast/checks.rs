@@ -1,7 +1,7 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run
 //! into.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 use model::{Path, Problems, Severity};
 use semver::Version;
 

@@ -6,8 +6,8 @@
 //! so no safety decision depends on them.
 
 use formats::{
-    quorum::Quorum,
-    role::Role,
+    etcd::quorum::Quorum,
+    pki::role::Role,
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
 use semver::Version;

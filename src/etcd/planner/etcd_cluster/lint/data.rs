@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use crate::{
     etcd_cluster::{lint::evidence::Evidence, state::inputs::membership::Standing},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::etcd_cluster::{
     lint::{availability, evidence::Evidence},

@@ -1,6 +1,6 @@
 //! The rules for steps that replace the cluster's data or membership as a whole.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{change::Desired, spec::restore::Restored},

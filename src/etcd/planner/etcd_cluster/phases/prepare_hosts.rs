@@ -1,6 +1,6 @@
 //! Installs what a member needs on its host: user, directories, binaries, certificates and files.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! Checks that a backup can be restored into a cluster.
 
-use formats::role::is_scope;
+use formats::pki::role::is_scope;
 use model::Problem;
 use semver::Version;
 

@@ -1,6 +1,6 @@
 //! Checks the names of the members against the name constraints of their CA.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::{

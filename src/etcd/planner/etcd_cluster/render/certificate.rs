@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use formats::{
+use formats::pki::{
     domain,
     role::{Role, common_name},
 };
@@ -101,7 +101,7 @@ pub(crate) fn split_sans(sans: impl IntoIterator<Item = String>) -> (Vec<String>
 #[cfg(test)]
 mod tests {
     use expect_test::{Expect, expect};
-    use formats::role::may_have;
+    use formats::pki::role::may_have;
 
     use super::*;
     use crate::{

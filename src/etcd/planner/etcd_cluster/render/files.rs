@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     config::{address, node::Node},

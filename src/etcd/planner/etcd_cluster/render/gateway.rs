@@ -3,7 +3,7 @@
 //! The gateway cannot connect to a member that has `allowed-hostname` on its client port. That port
 //! therefore checks the cluster's name through name constraints in its trust anchors.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! The items that each step installs on a member's host.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::revocation::{OPTION, copy_path, crl_path};
+use formats::pki::revocation::{OPTION, copy_path, crl_path};
 
 use crate::{
     etcd_cluster::change::Desired,

@@ -123,7 +123,11 @@ impl Spec {
     /// The path of a member's configuration file.
     pub fn configuration_path(&self, key: &NodeKey) -> String {
         let member = names::member(&self.name, key);
-        format!("{}/{member}{}", self.directories.config, formats::member::CONFIGURATION_SUFFIX)
+        format!(
+            "{}/{member}{}",
+            self.directories.config,
+            formats::etcd::member::CONFIGURATION_SUFFIX
+        )
     }
 
     /// The path of a member's certificate and key, without the extension.
@@ -137,7 +141,7 @@ impl Spec {
             "{}/{}{}",
             self.directories.certificates,
             names::member(&self.name, key),
-            formats::member::TOKEN_KEY_SUFFIX
+            formats::etcd::member::TOKEN_KEY_SUFFIX
         )
     }
 

@@ -17,7 +17,7 @@ pub(super) mod validation;
 
 use std::collections::BTreeMap;
 
-use formats::identity::ClusterIdentity;
+use formats::etcd::identity::ClusterIdentity;
 use model::AttributeName;
 use semver::Version;
 
@@ -237,7 +237,7 @@ impl Spec {
         let directories = self.directories.other_than(&Directories::default()).into_iter();
         let text =
             directories.fold(text, |text, (attribute, path)| format!("{text} {attribute}={path}"));
-        sha256(formats::domain::below(text, self.certificate_domain.as_deref()).as_bytes())
+        sha256(formats::pki::domain::below(text, self.certificate_domain.as_deref()).as_bytes())
     }
 
     /// The ports that the cluster uses on each host.

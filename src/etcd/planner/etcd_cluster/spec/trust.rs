@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{
+use formats::pki::{
     pin::Pin,
     role::{self, Role},
 };
@@ -60,7 +60,7 @@ pub fn roots(
 ) -> RenderedFile {
     let mut all: Vec<&str> = Vec::new();
     let texts = previous.iter().map(String::as_str).chain([root]);
-    for certificate in texts.flat_map(formats::pem::certificate_texts) {
+    for certificate in texts.flat_map(formats::pki::pem::certificate_texts) {
         if !all.contains(&certificate) {
             all.push(certificate);
         }

@@ -1,8 +1,8 @@
 //! Validates a configuration, and builds its [`Spec`].
 
 use formats::{
-    quorum::Quorum,
-    role::{is_scope, may_have},
+    etcd::quorum::Quorum,
+    pki::role::{is_scope, may_have},
 };
 use model::{AttributeName, Path, Problems};
 use semver::Version;
@@ -152,7 +152,7 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
 }
 
 fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
-    if let Some(name) = name.filter(|name| *name != formats::role::ROOT_USER) {
+    if let Some(name) = name.filter(|name| *name != formats::pki::role::ROOT_USER) {
         problems
             .error(
                 Config::ADMIN_USER,

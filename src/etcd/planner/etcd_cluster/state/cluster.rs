@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::{alarm::Alarm, quorum::Quorum};
+use formats::etcd::{alarm::Alarm, quorum::Quorum};
 use semver::Version;
 
 use crate::{

@@ -4,7 +4,7 @@
 //! the data of a quorum is authoritative. The other members are removed, the alarm is disarmed, and
 //! they rejoin. Their data is moved aside.
 
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use crate::{
     etcd_cluster::{

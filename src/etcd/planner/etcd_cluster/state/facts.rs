@@ -3,7 +3,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
-use formats::configuration::Configuration;
+use formats::etcd::configuration::Configuration;
 
 use crate::{
     etcd_cluster::{
@@ -52,11 +52,12 @@ impl<'a> ClusterState<'a> {
     /// Whether `etcd-node drain` holds the locks on the host of a node, or keeps its member
     /// stopped.
     pub(crate) fn is_drained(&self, key: &NodeKey) -> bool {
-        let unit = self.host(key).and_then(|host| host.units.get(formats::member::DRAIN_UNIT));
+        let unit =
+            self.host(key).and_then(|host| host.units.get(formats::etcd::member::DRAIN_UNIT));
         let mut drop_ins = self.unit(key).into_iter().flat_map(|unit| &unit.drop_ins);
         // While the unit is activating, the drain may still be refused.
         unit.is_some_and(UnitFact::is_active)
-            || drop_ins.any(|path| path.ends_with(formats::member::DRAIN_DROP_IN))
+            || drop_ins.any(|path| path.ends_with(formats::etcd::member::DRAIN_DROP_IN))
     }
 
     /// The status of each configured member that is reachable.

@@ -1,6 +1,6 @@
 //! The cluster's incarnation and ancestors, which decide whose backups are its own (ADR 42).
 
-use formats::identity::{ClusterIdentity, Relation};
+use formats::etcd::identity::{ClusterIdentity, Relation};
 
 use crate::{
     backup::{BackupName, Lineage, delta::RecoveryTarget},

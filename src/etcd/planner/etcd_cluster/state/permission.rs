@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::role::{Role, common_name};
+use formats::pki::role::{Role, common_name};
 
 use crate::{
     config::shell,

@@ -30,7 +30,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{alarm::Alarm, quorum::Quorum};
+use formats::etcd::{alarm::Alarm, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{

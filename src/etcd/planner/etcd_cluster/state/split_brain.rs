@@ -1,6 +1,6 @@
 //! States left by manual intervention that only an operator can resolve.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

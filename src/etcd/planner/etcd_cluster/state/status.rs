@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{alarm::Alarm, health::MemberHealth, quorum::Quorum};
+use formats::etcd::{alarm::Alarm, health::MemberHealth, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! Problems of the quorum and the member list.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 use planning::text::{further_failures, sentence};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Problems of the members' data.
 
-use formats::{
+use formats::etcd::{
     alarm::Alarm,
     divergence::{Position, Verdict},
 };

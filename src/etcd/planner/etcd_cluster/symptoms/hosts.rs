@@ -1,6 +1,6 @@
 //! Problems of the members' hosts that no apply can repair.
 
-use formats::{role::Role, unit_state::ActiveState};
+use formats::{pki::role::Role, unit_state::ActiveState};
 
 use crate::{
     etcd_cluster::{

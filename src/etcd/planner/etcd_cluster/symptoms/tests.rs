@@ -1,5 +1,8 @@
 use expect_test::{Expect, expect};
-use formats::{alarm::Alarm, divergence::Position, unit_state::ActiveState};
+use formats::{
+    etcd::{alarm::Alarm, divergence::Position},
+    unit_state::ActiveState,
+};
 
 use crate::{
     etcd_cluster::fixture::{

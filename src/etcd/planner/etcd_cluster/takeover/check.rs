@@ -1,6 +1,6 @@
 //! Preflight checks and warnings for a takeover.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::{Problem, Problems};
 use semver::Version;
 

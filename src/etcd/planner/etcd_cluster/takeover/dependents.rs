@@ -1,6 +1,6 @@
 //! Services that systemd would stop together with the unit of the previous tool.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::{

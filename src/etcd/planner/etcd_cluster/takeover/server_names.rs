@@ -1,6 +1,6 @@
 //! Names that clients can no longer verify when the members switch to new server certificates.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::etcd_cluster::{

@@ -1,7 +1,7 @@
 //! Maintenance while `take_over` is set: refreshing certificate copies and retiring jobs of the
 //! previous tool.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::{

@@ -1,4 +1,4 @@
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use super::*;
 use crate::{

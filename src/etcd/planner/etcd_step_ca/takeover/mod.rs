@@ -1,6 +1,6 @@
 //! The takeover of a step-ca that another tool runs (`docs/adr/0026-adopted-ca.md`).
 
-use formats::ca::Part;
+use formats::pki::ca::Part;
 use model::Problems;
 
 use super::{config::Config, desired::Desired, names};

@@ -1,6 +1,6 @@
 //! What a member reports about itself and its cluster.
 
-use formats::{
+use formats::etcd::{
     alarm::Alarm,
     divergence::Position,
     health::{MemberHealth, Probe},

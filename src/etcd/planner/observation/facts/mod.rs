@@ -14,8 +14,8 @@ mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::configuration::Configuration;
-pub use formats::health::MemberHealth;
+use formats::etcd::configuration::Configuration;
+pub use formats::etcd::health::MemberHealth;
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 

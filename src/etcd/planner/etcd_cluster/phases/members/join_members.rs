@@ -4,7 +4,7 @@
 //! and starts it only if the member list and its configuration name the same members
 //! (`ValidateClusterAndAssignIDs`).
 
-use formats::configuration::Configuration;
+use formats::etcd::configuration::Configuration;
 
 use crate::{
     etcd_cluster::{

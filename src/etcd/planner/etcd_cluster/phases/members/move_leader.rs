@@ -29,7 +29,8 @@ pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
 
 /// Whether a member's shutdown may be cut short if it needs no successor.
 pub fn tolerates_short_drain(observed: &Observed, key: &NodeKey) -> bool {
-    let is_fragile =
-        observed.member(key).is_some_and(|etcd| !formats::member::survives_a_crash(&etcd.version));
+    let is_fragile = observed
+        .member(key)
+        .is_some_and(|etcd| !formats::etcd::member::survives_a_crash(&etcd.version));
     observed.is_healthy(key) && !is_fragile
 }

@@ -4,7 +4,7 @@
 //! A dead member is removed before others join, because it counts towards the quorum size. A live
 //! member is removed afterwards, so that the fault tolerance never drops.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

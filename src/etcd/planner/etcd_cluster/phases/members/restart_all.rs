@@ -1,6 +1,6 @@
 //! Restarts all members at once, when peers reject the certificates that they run with.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

@@ -3,7 +3,7 @@
 //!
 //! The joins themselves are those of `join_members`.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

@@ -20,7 +20,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 #[cfg(test)]
 mod tests {
-    use formats::alarm::Alarm;
+    use formats::etcd::alarm::Alarm;
 
     use crate::{
         etcd_cluster::{

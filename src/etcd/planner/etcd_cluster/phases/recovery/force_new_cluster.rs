@@ -1,7 +1,7 @@
 //! Recovery from permanent quorum loss: one member forces a new cluster from its data, and the
 //! others rejoin.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! Restores a backup, into a new cluster or in place.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! Migrates from the previous tool's certificates to those of the cluster's CA, without downtime.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

@@ -3,7 +3,7 @@
 //! Each move is a separate update, because it locks different hosts and its result is stored before
 //! the next one begins.
 
-use formats::identity::Relation;
+use formats::etcd::identity::Relation;
 
 use crate::{
     etcd_cluster::{

@@ -1,6 +1,6 @@
 //! States what access a member keeps after its removal (ADR 37).
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::{

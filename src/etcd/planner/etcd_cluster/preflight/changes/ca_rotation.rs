@@ -1,6 +1,6 @@
 //! Checks before a CA rotation.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 use model::Problems;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Changes of `nodes` that are refused.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 use model::Problems;
 
 use crate::{

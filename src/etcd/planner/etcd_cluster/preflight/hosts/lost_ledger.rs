@@ -1,6 +1,6 @@
 //! Detects hosts that have a member's files but no ledger entry for them.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 
 use crate::{
     etcd_cluster::{

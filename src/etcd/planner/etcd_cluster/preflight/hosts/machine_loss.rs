@@ -1,6 +1,6 @@
 //! Runs that may destroy more machines than the cluster can lose.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 use model::Problems;
 
 use crate::{

@@ -4,7 +4,7 @@
 //! set back, its hosts have a healthy cluster with the right ID and the right node keys. That looks
 //! like a finished move, whose last step would remove the recovered cluster with all its writes.
 
-use formats::identity::{ClusterIdentity, Relation};
+use formats::etcd::identity::{ClusterIdentity, Relation};
 use model::Problems;
 
 use crate::{

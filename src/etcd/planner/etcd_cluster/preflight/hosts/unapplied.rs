@@ -1,6 +1,6 @@
 //! Reports changes that are pending on hosts that could not be observed.
 
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use formats::{quorum::Quorum, role::Role};
+use formats::{etcd::quorum::Quorum, pki::role::Role};
 use model::Problems;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Detects what a destroy left on hosts that it could not reach.
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{etcd_cluster::state::cluster::ClusterState, name::NodeKey};
 

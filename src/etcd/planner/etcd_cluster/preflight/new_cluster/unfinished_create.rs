@@ -1,6 +1,6 @@
 //! Resuming an unfinished creation, possibly with a different configuration.
 
-use formats::role::is_scope;
+use formats::pki::role::is_scope;
 use model::Problems;
 
 use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};

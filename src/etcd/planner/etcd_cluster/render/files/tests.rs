@@ -1,7 +1,7 @@
 use std::fmt::Write as _;
 
 use expect_test::{ExpectFile, expect_file};
-use formats::configuration::Configuration;
+use formats::etcd::configuration::Configuration;
 
 use super::*;
 use crate::{
@@ -194,7 +194,7 @@ fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
 
 #[test]
 fn a_host_finds_its_member_by_the_configuration_file() {
-    use formats::member::placed;
+    use formats::etcd::member::placed;
 
     use crate::etcd_cluster::{Role, admitted};
 
@@ -213,7 +213,7 @@ fn a_host_finds_its_member_by_the_configuration_file() {
 
 #[test]
 fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
-    use formats::member::placed;
+    use formats::etcd::member::placed;
 
     use crate::etcd_cluster::spec::trust::Trust;
 

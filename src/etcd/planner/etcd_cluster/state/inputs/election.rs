@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::quorum::Quorum;
+use formats::etcd::quorum::Quorum;
 
 use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 

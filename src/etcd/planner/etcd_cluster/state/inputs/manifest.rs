@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::identity::ClusterIdentity;
+use formats::etcd::identity::ClusterIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use formats::configuration::Configuration;
+use formats::etcd::configuration::Configuration;
 
 use crate::{
     etcd_cluster::{
@@ -193,7 +193,7 @@ impl Observed {
 
 #[cfg(test)]
 mod tests {
-    use formats::alarm::Alarm;
+    use formats::etcd::alarm::Alarm;
 
     use super::*;
     use crate::etcd_cluster::fixture::{

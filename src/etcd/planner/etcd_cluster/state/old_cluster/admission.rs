@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{endpoint::has_scheme, etcd_request::Minor, role::ROOT_USER};
+use formats::{endpoint::has_scheme, etcd::etcd_request::Minor, pki::role::ROOT_USER};
 
 use crate::{
     etcd_cluster::{

@@ -4,7 +4,7 @@
 mod admission;
 
 pub(crate) use admission::join_obstacle;
-use formats::{etcd_request::Minor, quorum::Quorum};
+use formats::etcd::{etcd_request::Minor, quorum::Quorum};
 use model::AttributeName;
 
 use crate::{

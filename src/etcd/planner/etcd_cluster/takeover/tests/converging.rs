@@ -177,7 +177,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
 
 #[test]
 fn missing_certificate_copy_is_renewed_before_members_converge() {
-    use formats::role::Role;
+    use formats::pki::role::Role;
 
     use crate::etcd_cluster::{blocker::Blocker, plan, spec::trust::stem, step::Step};
 

@@ -1,6 +1,6 @@
 //! Admission of the old cluster, and the join.
 
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use super::*;
 use crate::{

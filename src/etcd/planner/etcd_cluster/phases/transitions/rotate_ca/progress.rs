@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::{quorum::Quorum, role::Role};
+use formats::{etcd::quorum::Quorum, pki::role::Role};
 
 use crate::{
     etcd_cluster::{

@@ -1,7 +1,7 @@
 //! Rotations that were interrupted, or that find damaged certificates or wiped hosts.
 
 use expect_test::expect;
-use formats::alarm::Alarm;
+use formats::etcd::alarm::Alarm;
 
 use super::*;
 use crate::{

@@ -1,7 +1,7 @@
 mod damaged_members;
 
 use expect_test::expect;
-use formats::role::Role;
+use formats::pki::role::Role;
 use model::Problems;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! A member on its host: its directory, its owner in the ledger, and its configuration file.
 
-use crate::{configuration::Configuration, name::Name, role::server_name};
+use crate::{etcd::configuration::Configuration, name::Name, pki::role::server_name};
 
 /// The parent of the members' default data directories.
 pub const HOME: &str = "/var/lib/etcd";

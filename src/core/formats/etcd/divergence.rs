@@ -10,7 +10,7 @@
 //! An entry raises the revision by at most one, so a member that is further behind another than
 //! the entries between them explain has other data. A member that merely lags never is.
 
-use crate::quorum::Quorum;
+use crate::etcd::quorum::Quorum;
 
 /// A revision, and the range of the raft log in which the member had it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

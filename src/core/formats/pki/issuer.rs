@@ -28,5 +28,5 @@ pub fn reserved_ca_name(ca: &str) -> String {
 
 /// Whether a name is reserved for CAs.
 pub fn is_reserved_ca_name(name: &str) -> bool {
-    crate::domain::strip(name).ends_with(CA_SUFFIX)
+    crate::pki::domain::strip(name).ends_with(CA_SUFFIX)
 }

@@ -4,7 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{domain, issuer::is_reserved_ca_name, name::Name};
+use crate::{
+    name::Name,
+    pki::{domain, issuer::is_reserved_ca_name},
+};
 
 /// The purpose of a member's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,0 +1,10 @@
+//! Members and clusters: their files, identity and health.
+
+pub mod alarm;
+pub mod configuration;
+pub mod divergence;
+pub mod etcd_request;
+pub mod health;
+pub mod identity;
+pub mod member;
+pub mod quorum;
