@@ -9,7 +9,10 @@ use planner::{
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
-use runtime::{diagnostics::HostError, executor::Ensure};
+use runtime::{
+    diagnostics::HostError,
+    executor::{Ensure, Retry},
+};
 
 use super::EtcdClientCertificate;
 use crate::{on_hosts, remote::requests};
@@ -63,7 +66,15 @@ pub(super) async fn run(
 ) -> Result<Ensure, HostError> {
     let before = observe(job, key, unit).await?;
     let has_failed = if is_running(&before) {
-        !survives(job, key, unit).await?
+        // A retry of the whole step would skip a unit that this reload has broken.
+        loop {
+            match survives(job, key, unit).await {
+                Err(error) if job.target.hosts.retry(&error) == Retry::Transient => {
+                    tokio::time::sleep(SETTLING_TIME).await;
+                }
+                survived => break !survived?,
+            }
+        }
     } else {
         is_resumed && ActiveState::parse(&before.active_state) != ActiveState::Inactive
     };
