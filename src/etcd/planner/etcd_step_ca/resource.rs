@@ -13,6 +13,7 @@ use super::{
     origin_checks::Answers,
     plan::{announce_standby, plan},
     root::other_root,
+    step::Step,
     symptoms,
 };
 use crate::{
@@ -126,7 +127,19 @@ impl OnHosts for Desired {
     }
 
     fn forecast(view: &View) -> Forecast {
-        let (steps, blocked) = plan(&view.desired, &view.observed);
+        let (mut steps, blocked) = plan(&view.desired, &view.observed);
+        // The copies are planned only once their source has the keys.
+        let from = &view.desired.active;
+        if steps.contains(&Step::RestoreKeys { node: from.clone() }) {
+            let standbys = view
+                .desired
+                .nodes
+                .keys()
+                .filter(|key| *key != from && view.observed.host(key).is_some());
+            steps.extend(
+                standbys.map(|key| Step::CopyKeys { node: key.clone(), from: from.clone() }),
+            );
+        }
         let mut forecast = Forecast::of(&steps, blocked);
         // The hosts of new nodes have not been observed.
         let new = view.desired.nodes.keys();
