@@ -59,7 +59,7 @@ pub enum Blocker {
         } else { "" }
     )]
     PortConflict { conflicts: Vec<String>, is_listening: bool },
-    #[error("{0}")]
+    #[error("{0}.\n{commands}\nThen apply", commands = .0.commands())]
     SplitBrain(Box<Split>),
     #[error(
         "{node} has no quorum without {voter}, which was added manually and never started. Add a \
@@ -303,23 +303,20 @@ pub enum Misplaced {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Split {
     #[error(
-        "{} serves as a separate cluster from {}, and both accept writes. {}",
+        "{} serves as a separate cluster from {}, and both accept writes. {CHOOSE}",
         serving.node,
-        list(others),
-        choose(serving)
+        list(others)
     )]
     BothServe { serving: Discard, others: Vec<Location> },
     #[error(
         "{} serves as a separate cluster from {other}, which is waiting for quorum and may have \
-         newer writes. {}",
-        serving.node, choose(serving)
+         newer writes. {CHOOSE}",
+        serving.node
     )]
     Outnumbered { serving: Discard, other: Location },
     #[error(
         "split brain: {} serves as a separate cluster with {voters} of {members} members, and its \
-         member list excludes {}, whose data may have newer writes. Decide which side to keep, \
-         move the data of every member of the other side aside, and apply. To keep the serving \
-         side, start with {first}. To discard it, start with {serving}",
+         member list excludes {}, whose data may have newer writes. {CHOOSE}",
         serving.node, list(excluded)
     )]
     ExcludedMajority {
@@ -331,9 +328,7 @@ pub enum Split {
     },
     #[error(
         "split brain: {} is down and has force-new-cluster in {path}, so it may start as a \
-         separate cluster. To discard its data, run {forced} and apply. To keep only its data, \
-         move the data of all other members aside and apply. If it never started with that option, \
-         remove the line and apply",
+         separate cluster. If it never started with that option, remove the line. {CHOOSE}",
         forced.node
     )]
     ForcedAndStopped { forced: Discard, path: String },
@@ -341,18 +336,24 @@ pub enum Split {
 
 /// The command that gives up the data of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{command}` on {node}")]
+#[error("To discard the data of {node}, run there:\n  {command}")]
 pub struct Discard {
     pub(crate) node: Location,
     pub(crate) command: String,
 }
 
-fn choose(side: &Discard) -> String {
-    format!(
-        "Decide which side's data to keep, move the other side's data aside, and apply to rejoin \
-         its members. To discard the data of node {}, run {side}",
-        side.node.key
-    )
+const CHOOSE: &str = "Decide which side to keep, and discard the data of every member of the other \
+                      side, with the command that a plan prints";
+
+impl Split {
+    fn commands(&self) -> String {
+        match self {
+            Self::BothServe { serving: side, .. }
+            | Self::Outnumbered { serving: side, .. }
+            | Self::ForcedAndStopped { forced: side, .. } => side.to_string(),
+            Self::ExcludedMajority { serving, first, .. } => format!("{first}\n{serving}"),
+        }
+    }
 }
 
 /// Why a member must not be disrupted now.

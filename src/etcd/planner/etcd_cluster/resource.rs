@@ -154,8 +154,8 @@ impl OnHosts for Desired {
         loaded::upgraded_unit(&names::unit(&self.name, key), host)
     }
 
-    fn impact(&self, key: &NodeKey, observed: &Observed) -> Option<Impact> {
-        Some(symptoms::impact(&ClusterState::new(self, observed), key))
+    fn impact(&self, _: &NodeKey, observed: &Observed) -> Option<Impact> {
+        Some(symptoms::impact(&ClusterState::new(self, observed)))
     }
 
     fn rated_drift(&self, observed: &Observed) -> Vec<Symptom> {

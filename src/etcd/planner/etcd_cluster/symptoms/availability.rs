@@ -60,7 +60,7 @@ fn is_starting(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.unit(key).is_some_and(|unit| unit.is_up() && !unit.is_active())
 }
 
-pub(crate) fn impact(state: &ClusterState<'_>, key: &NodeKey) -> Impact {
+pub(crate) fn impact(state: &ClusterState<'_>) -> Impact {
     let (name, voters) = (&state.desired.name, state.voters());
     let (healthy, total) = (voters.healthy(), voters.total());
     // A member that SSH does not reach may be part of the quorum.
@@ -73,7 +73,7 @@ pub(crate) fn impact(state: &ClusterState<'_>, key: &NodeKey) -> Impact {
     } else {
         format!(
             "Cluster {name} serves with {healthy} of {total} members, and tolerates {}. If the \
-             host is lost, change the host of node \"{key}\", and apply.",
+             host is lost, replace it in nodes, and apply.",
             further_failures(tolerance)
         )
     };
@@ -142,16 +142,19 @@ pub(super) fn unmanaged_members(state: &ClusterState<'_>) -> Vec<Symptom> {
 fn unmanaged_member(state: &ClusterState<'_>, member: &MemberFact) -> Symptom {
     let name = label(member);
     if let Some(added) = as_added(state, member) {
-        return Symptom::new(Kind::UnmanagedMember, format!("an unfinished apply added {name}"))
-            .detail(
-                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
+        return Symptom::new(
+            Kind::UnmanagedMember,
+            format!("a running or interrupted apply added {name}"),
+        )
+        .detail(
+            "The next apply keeps the member if it is in nodes, and otherwise removes it from \
                  the member list.",
-            )
-            .hint(format!(
-                "If it is removed, clean up {} by running this there:\n  {}",
-                added.host,
-                names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
-            ));
+        )
+        .hint(format!(
+            "If it is removed, clean up {} by running this there:\n  {}",
+            added.host,
+            names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
+        ));
     }
     let effect = if member.is_learner {
         "It is a learner, and etcd allows only one learner at a time"
