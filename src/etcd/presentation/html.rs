@@ -20,7 +20,7 @@ pub fn page(fleet: &Fleet) -> String {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "etcd: " (fleet.health) }
+                title { "etcd: " (fleet.headline().as_ref().map_or("ready", |one| &one.sentence)) }
                 style { (PreEscaped(STYLESHEET)) }
             }
             body {

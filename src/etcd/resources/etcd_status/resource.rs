@@ -22,6 +22,8 @@ use crate::{
 pub(crate) enum Depth<'a> {
     /// The facts that a refresh collects.
     Status,
+    /// Also the latest steps of applies.
+    Watch,
     /// Also the facts that `doctor` needs, for the clusters with this name.
     Diagnosis(&'a str),
 }

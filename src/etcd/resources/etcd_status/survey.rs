@@ -51,7 +51,7 @@ impl Survey {
         let nodes = scope.resources.iter().flat_map(|resource| resource.nodes.values());
         let request = ObserveRequest {
             whole_ledger: true,
-            log_lines: LOG_LINES,
+            log_lines: if depth == Depth::Watch { LOG_LINES } else { 0 },
             ..ObserveRequest::default()
         };
         let ledgers = access.observe_all(nodes.chain(&scope.hosts), &request).await;
