@@ -9,19 +9,26 @@ use tests::{
     page::code,
 };
 
-fn rebuild(name: &str, version: &str) -> Outcome {
-    let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+/// A script that changes the value `evergreen` in the database of a running member.
+pub(crate) fn flip_byte(data: &str) -> String {
+    format!(
+        "db={data}/member/snap/db; for at in $(grep -abo evergreen $db | cut -d: -f1); do printf o \
+         | dd of=$db bs=1 seek=$at conv=notrunc; done"
+    )
+}
+
+#[test]
+fn a_corrupt_member_is_rebuilt_from_the_others() -> Outcome {
+    let site =
+        Site::prepared("corrupt", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.write(
         "main.tf",
-        &site.with(&format!(
-            "version = \"{version}\"\n extra_options = {{ corrupt-check-time = \"2s\" }}"
-        ))?,
+        &site.with("version = \"3.5.35\"\n extra_options = { corrupt-check-time = \"2s\" }")?,
     )?;
     site.apply()?.expect_ok();
     let (first, second) = (site.member(1), site.member(2));
     first.etcdctl(&["put", "color", "evergreen"])?;
-    let flip = "db=/var/lib/etcd/etcd-demo-2/member/snap/db; for at in $(grep -abo evergreen $db \
-                | cut -d: -f1); do printf o | dd of=$db bs=1 seek=$at conv=notrunc; done";
+    let flip = &flip_byte("/var/lib/etcd/etcd-demo-2");
     until("etcd finds the flipped byte", || {
         second.host.root_text(&["sh", "-c", flip]).is_ok()
             && first.etcdctl(&["alarm", "list"]).is_ok_and(|alarms| alarms.contains("CORRUPT"))
@@ -35,18 +42,8 @@ fn rebuild(name: &str, version: &str) -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_corrupt_member_is_rebuilt_from_the_others() -> Outcome {
-    rebuild("corrupt", "3.5.35")
-}
-
 mod soak {
     use super::*;
-
-    #[test]
-    fn a_corrupt_member_of_the_newest_etcd_is_rebuilt() -> Outcome {
-        rebuild("flipped", "3.7.3")
-    }
 
     #[test]
     fn data_moves_to_other_disks_and_is_restored_there() -> Outcome {

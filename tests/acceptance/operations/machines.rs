@@ -132,34 +132,6 @@ mod soak {
     }
 
     #[test]
-    fn a_member_with_a_reverted_disk_is_replaced() -> Outcome {
-        let site = Site::running("reverted")?;
-        let stopped = |command: &str| {
-            shell(
-                &site.hosts()[2],
-                &format!("cd /var/lib/etcd; systemctl stop etcd-demo-3; {command}"),
-            )
-        };
-        stopped("cp -a etcd-demo-3 /root/disk; systemctl start etcd-demo-3")?;
-        site.member(3).etcdctl(&["put", "color", "green"])?;
-        stopped(
-            "rm -r etcd-demo-3; mv /root/disk etcd-demo-3; systemctl start --no-block etcd-demo-3",
-        )?;
-        until("the member panics", || {
-            shell(&site.hosts()[2], "journalctl -u etcd-demo-3 | grep -q tocommit").is_ok()
-        })?;
-        while_writing(&[site.member(1)], || {
-            let applied = site.apply()?;
-            applied.expect_ok();
-            applied.expect_output("its disk may have been reverted");
-            Ok(())
-        })?;
-        assert!(site.member(3).etcdctl(&["get", "color"])?.contains("green"));
-        site.expect_no_change()?;
-        site.down()
-    }
-
-    #[test]
     fn a_host_is_replaced_while_a_downgrade_is_enabled() -> Outcome {
         let site = Site::prepared("downgrade", vec![HostSpec::new(Release::Bookworm); 4])?
             .with_helper()?;

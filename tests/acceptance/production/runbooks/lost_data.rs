@@ -1,12 +1,13 @@
-//! The quorum, all hosts, the consistency or the state is lost.
+//! The quorum, the consistency or the state is lost.
 
 mod soak {
     use std::{error::Error, fs, ops::Range};
 
-    use tests::{Outcome, Run};
+    use tests::{Outcome, cluster::until};
 
     use crate::{
         backups::found,
+        operations::data::flip_byte,
         production::{
             HELPER,
             runbooks::operator::{CA, CLIENT, CLUSTER, FORGET, Operator, RECOVERY, hint},
@@ -39,87 +40,6 @@ mod soak {
         operator.apply()?;
         operator.follow(&operator.inline(section, "terraform-provider-etcd backup")?)?.expect_ok();
         operator.expect_working("blue")?;
-        operator.finish()
-    }
-
-    /// Recovers on the hosts 4 to 6, after which the original ones return.
-    fn recover(operator: &Operator) -> Result<Run, Box<dyn Error>> {
-        (1..=3).try_for_each(|host| operator.host(host).kill())?;
-        let blocks = operator.blocks((RECOVERY, "## All hosts are lost"), "terraform")?;
-        let of_ca = blocks[1].replace("4f1c…", &operator.attribute(CA, "root_fingerprint")?);
-        let edits = [(CLIENT, FORGET), (CLUSTER, &blocks[0]), (CA, &of_ca)];
-        operator.place(&[4, 5, 6])?;
-        edits.iter().try_for_each(|(address, lines)| operator.add(address, lines))?;
-        let recovery = operator.apply()?;
-        edits.iter().try_for_each(|(_, lines)| operator.edit(lines, ""))?;
-        operator.apply()?;
-        operator.expect_working("green")?;
-        operator.etcdctl(4, "put /app/color blue")?;
-        std::thread::scope(|scope| {
-            for host in &operator.site().hosts()[..3] {
-                scope.spawn(|| host.boot().expect("a boot"));
-            }
-        });
-        operator.await_quorum(1)?;
-        Ok(recovery)
-    }
-
-    /// The commands for a host that has returned, without the resources that stay on it.
-    fn leave(operator: &Operator, staying: &[&str]) -> Result<String, Box<dyn Error>> {
-        let mut commands = operator.blocks((RECOVERY, "## If old hosts return"), "shell")?.concat();
-        for (address, name) in [(CLUSTER, "CLUSTER_ID"), (CA, "CA_ID"), (CLIENT, "CLIENT_ID")] {
-            if staying.contains(&address) {
-                commands = commands.replace(&format!("{} {name}", address.replace('.', "/")), "");
-            }
-            commands = commands.replace(name, &operator.attribute(address, "id")?);
-        }
-        Ok(commands)
-    }
-
-    #[test]
-    fn all_hosts_are_lost_and_the_cluster_moves_back() -> Outcome {
-        let operator = Operator::start("way-home", 3)?;
-        let recovery = recover(&operator)?;
-        operator.place(&[4, 5, 3])?;
-        operator.site().plan()?.expect_output("A superseded cluster k8s is on");
-        for host in 1..=3 {
-            operator.follow(hint(&recovery, &format!("@{} ", operator.address(host))))?.expect_ok();
-            operator.expect_clean(host)?;
-        }
-        for hosts in [[4, 5, 3], [4, 2, 3]] {
-            operator.place(&hosts)?;
-            operator.apply()?;
-        }
-        operator.edit("active_node = \"1\"", "active_node = \"2\"")?;
-        operator.place(&[1, 2, 3])?;
-        operator.apply()?;
-        operator.expect_working("blue")?;
-        (4..=6).try_for_each(|host| operator.expect_clean(host))?;
-        operator.finish()
-    }
-
-    #[test]
-    fn a_recovery_is_abandoned() -> Outcome {
-        let operator = Operator::start("abandon", 3)?;
-        recover(&operator)?;
-        for host in 1..=3 {
-            operator.on(host, &leave(&operator, &[CLUSTER])?)?;
-            operator.on(host + 3, &leave(&operator, &[CA, CLIENT])?)?;
-        }
-        let history = operator.attribute(CLUSTER, "id")? + "r2";
-        let mut objects = found(&operator.production.bucket.path("k8s"), "");
-        objects.retain(|path| path.to_string_lossy().contains(&history));
-        objects.iter().try_for_each(fs::remove_file)?;
-
-        let of_ca = format!("{:?}[key - 1]", [4, 5].map(|host| operator.address(host)));
-        operator.edit("var.hosts[key]", &of_ca)?;
-        operator.place(&[1, 2, 3])?;
-        operator
-            .follow(&operator.blocks((RECOVERY, "## Abandon a recovery"), "shell")?[0])?
-            .expect_ok();
-        operator.add(CLUSTER, "renew_trigger = \"abandoned\"")?;
-        operator.apply()?;
-        operator.expect_working("green")?;
         operator.finish()
     }
 
@@ -186,6 +106,26 @@ mod soak {
     }
 
     #[test]
+    fn an_apply_rebuilds_a_member_after_the_corrupt_alarm() -> Outcome {
+        let operator = Operator::start("alarm", 0)?;
+        operator.add(CLUSTER, "extra_options = { corrupt-check-time = \"2s\" }")?;
+        operator.apply()?;
+        operator.etcdctl(1, "put /app/color evergreen")?;
+        let flip = flip_byte("/srv/etcd/etcd-k8s-2");
+        until("etcd finds the flipped byte", || {
+            operator.on(2, &flip).is_ok()
+                && operator.etcdctl(1, "alarm list | grep CORRUPT").is_ok()
+        })?;
+
+        operator
+            .follow(&operator.inline((RECOVERY, "## A member has corrupt data"), "tofu apply")?)?
+            .expect_ok();
+        operator.on(2, "ls /srv/etcd/deleted/*/member/snap/db")?;
+        operator.expect_working("evergreen")?;
+        operator.finish()
+    }
+
+    #[test]
     fn a_split_brain_is_resolved_with_the_printed_command() -> Outcome {
         let operator = Operator::start("split", 0)?;
         let url = format!("https://{}:2380", operator.address(3));
@@ -204,8 +144,7 @@ mod soak {
 
         let refused = operator.site().apply()?;
         assert_eq!(refused.code, 1, "{refused}");
-        let command = refused.text.split('`').rfind(|code| code.contains("etcd-k8s-3/*"));
-        operator.on(3, &command.ok_or_else(|| refused.to_string())?.replace('\n', " "))?;
+        operator.on(3, hint(&refused, "systemctl stop"))?;
         operator.apply()?;
         operator.expect_working("green")?;
         operator.finish()

@@ -1,25 +1,19 @@
 //! The guide "Add, remove or replace members".
 
 mod soak {
-    use tests::Outcome;
+    use tests::{Outcome, cluster::until};
 
     use crate::{
         operations::machines::spare_address,
         production::runbooks::operator::{CLUSTER, MEMBERS, Operator},
     };
 
-    const REINSTALL: &str = "
-    systemctl stop 'etcd-*' 'step-*'
-    find /etc/systemd/system /etc/tmpfiles.d '(' -name '*etcd*' -o -name 'step*' ')' -delete
-    rm -r /etc/etcd /etc/etcd-node /etc/ssh/ssh_host_*
-    rm -r /opt/* /var/lib/etcd* /var/log/etcd* /srv/etcd/*
-    userdel etcd-k8s; ssh-keygen -A; systemctl daemon-reload; systemctl restart ssh";
-
     #[test]
     fn a_vm_is_rebuilt_and_members_are_added_and_removed() -> Outcome {
         let (operator, section) =
             (Operator::start("rebuilt", 2)?, (MEMBERS, "## Replace a rebuilt VM"));
-        operator.on(3, REINSTALL)?;
+        operator.reinstall(3)?;
+        operator.on(3, "rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh")?;
         let refused = operator.site().plan()?;
         let console = operator.on(3, &operator.inline(section, "ssh-keygen -lf")?)?;
         refused.expect_output(console.split(' ').nth(1).ok_or("a fingerprint")?);
@@ -66,21 +60,22 @@ mod soak {
     }
 
     #[test]
-    fn a_machine_gets_a_new_address_and_keeps_its_member() -> Outcome {
-        let operator = Operator::start("address", 0)?;
-        let ids = || operator.etcdctl(1, "member list | cut -d, -f1");
-        let (before, old) = (ids()?, operator.address(3));
-        let new = spare_address(operator.host(3)).to_string();
-        operator
-            .on(3, &format!("ip address flush dev host0; ip address add {new}/24 dev host0"))?;
-        let record = operator.inline((MEMBERS, "## When a machine changes"), "ssh-keygen -R")?;
-        let record = record.replace("HOST", &new).replace(';', " -f $KNOWN_HOSTS;");
-        operator.follow(&record.replace("~/.ssh/known_hosts", "$KNOWN_HOSTS"))?.expect_ok();
-        operator.await_quorum(1)?;
-        operator
-            .edit("{ host = host }", &format!("{{ host = replace(host, {old:?}, {new:?}) }}"))?;
+    fn a_scale_up_is_killed_and_reverted() -> Outcome {
+        let operator = Operator::start("killed-join", 2)?;
+        operator.place(&[1, 2, 3, 4, 5])?;
+        let log = operator.site().directory().join("apply.log");
+        let mut apply = operator.site().start(&["apply", "-auto-approve"], &log)?;
+        until("a member has joined", || operator.etcdctl(1, "member list | grep k8s-4").is_ok())?;
+        apply.kill()?;
+        apply.wait()?;
+
+        operator.place(&[1, 2, 3])?;
         operator.apply()?;
-        assert_eq!(ids()?, before);
+        let leave = operator.inline((MEMBERS, "## Add or remove members"), "sudo ")?;
+        for host in [4, 5] {
+            operator.on(host, &leave.replace("<id>", &operator.attribute(CLUSTER, "id")?))?;
+            operator.expect_clean(host)?;
+        }
         operator.expect_working("green")?;
         operator.finish()
     }

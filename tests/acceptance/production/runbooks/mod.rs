@@ -4,5 +4,7 @@ mod certificates;
 mod dead_host;
 mod lost_ca;
 mod lost_data;
+mod lost_hosts;
+mod machines;
 mod members;
 mod operator;

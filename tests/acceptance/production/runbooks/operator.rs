@@ -30,6 +30,12 @@ ssh() { command ssh -F none -i "$KEY" -o "UserKnownHostsFile=$KNOWN_HOSTS" "$@";
 terraform-provider-etcd() { "$PROVIDER" "$@" --identity "$KEY" --known-hosts "$KNOWN_HOSTS"; }
 "#;
 
+const REINSTALL: &str = "
+systemctl stop 'etcd-*' 'step-*'
+find /etc/systemd/system /etc/tmpfiles.d '(' -name '*etcd*' -o -name 'step*' ')' -delete
+rm -rf /etc/etcd* /etc/step-ca /opt/* /var/lib/etcd* /var/log/etcd* /srv/etcd/*
+userdel etcd-k8s; systemctl daemon-reload";
+
 pub(super) struct Operator {
     pub(super) production: Production,
     /// The host of each node.
@@ -178,6 +184,11 @@ impl Operator {
         let plan = self.site().plan()?;
         assert!(plan.is_ok() && !plan.text.contains("Warning"), "{plan}");
         Ok(())
+    }
+
+    /// Removes everything that an apply has installed.
+    pub(super) fn reinstall(&self, host: usize) -> Outcome {
+        self.on(host, REINSTALL).map(drop)
     }
 
     /// No managed unit is left on a host.
