@@ -167,7 +167,22 @@ pub(crate) fn with_packages(
 
 fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
     rootless::require_uplink()?;
-    let mirror = mirror()?;
+    match bootstrap_from(mirror()?, release, packages, root) {
+        // Its support has ended, so mirrors are dropping it.
+        Err(error) if release == Release::Bullseye => {
+            let archive = "http://archive.debian.org/debian".to_owned();
+            bootstrap_from(Some(archive), release, packages, root).map_err(|_| error)
+        }
+        result => result,
+    }
+}
+
+fn bootstrap_from(
+    mirror: Option<String>,
+    release: Release,
+    packages: &str,
+    root: &Path,
+) -> Result<(), Error> {
     progress::log(&format!("creating a Debian {release} root (once, about a minute)"));
     let unfinished = root.with_extension("unfinished");
     clear(release, &unfinished)?;
