@@ -110,9 +110,10 @@ impl Error {
         self
     }
 
-    /// Whether a concurrent request for the same object prevented this one.
+    /// Whether a concurrent request for the same object prevented this one. Cloudflare R2 answers
+    /// that with 429.
     pub(crate) fn is_conflict(&self) -> bool {
-        self.status == 409
+        matches!(self.status, 409 | 429)
     }
 
     /// What the user can do next, as a sentence; empty if there is no specific advice.

@@ -30,6 +30,14 @@ impl Bucket {
         match written {
             Ok(()) => Ok(Created::New),
             Err(error) if error.kind == Kind::Exists => Ok(Created::Exists),
+            // Google Cloud Storage ignores the condition, and denies the replacement to a key that
+            // cannot delete.
+            Err(error) if error.kind == Kind::Denied => match self.list(path).await {
+                Ok(found) if found.iter().any(|object| object.path.is_empty()) => {
+                    Ok(Created::Exists)
+                }
+                _ => Err(error),
+            },
             Err(error) => Err(error),
         }
     }

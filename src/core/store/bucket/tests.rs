@@ -154,3 +154,15 @@ async fn repeats_an_upload_with_md5_if_its_completion_gets_412_without_an_object
     assert_eq!(size, Ok(300));
     assert!(bucket.needs_md5.load(Ordering::Relaxed));
 }
+
+/// Google Cloud Storage needs `storage.objects.delete` to replace an object ("Objects: insert").
+#[tokio::test]
+async fn a_denied_write_means_that_the_object_exists_only_if_it_is_listed() {
+    let cloud = Cloud::start();
+    let bucket = open(&cloud).await;
+    assert_eq!(bucket.create("claim.1", Vec::new()).await, Ok(Created::New));
+    cloud.fail("PutObject", Fault::Error(403, "AccessDenied"));
+    assert_eq!(bucket.create("claim.1", Vec::new()).await, Ok(Created::Exists));
+    let unlisted = bucket.create("claim", Vec::new()).await;
+    assert_eq!(unlisted.map_err(|error| error.kind), Err(Kind::Denied));
+}
