@@ -1,55 +1,41 @@
-//! Name resolution without the C library, because a static binary has no name service modules.
+//! Name resolution for SSH and every HTTP client.
 //!
-//! Only `/etc/hosts` and the name servers of `/etc/resolv.conf` are consulted. The resolver built
-//! into reqwest falls back to Google's name servers when that file is unusable, which would
-//! disclose internal names.
+//! A dynamic binary asks the system, so it also follows a VPN's resolvers, mDNS and LDAP. A static
+//! binary cannot load the modules for those, and has its own resolver.
 
-use std::{net::SocketAddr, sync::Arc};
+mod built_in;
 
-use hickory_resolver::{
-    TokioResolver,
-    config::{LookupIpStrategy, ResolverConfig, ResolverOpts},
-    net::{NetError, runtime::TokioRuntimeProvider},
-    system_conf::read_system_conf,
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
 };
+
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use tokio::sync::OnceCell;
 
-/// Reads `/etc/hosts` and `/etc/resolv.conf`. If the latter is unusable, only names in the former
-/// resolve.
-pub fn system_resolver() -> Result<TokioResolver, NetError> {
-    resolver(read_system_conf().ok())
+/// The addresses of a name or a literal, in the order in which to try them.
+pub async fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
+    if let Ok(address) = host.trim_matches(['[', ']']).parse() {
+        return Ok(vec![address]);
+    }
+    if cfg!(target_feature = "crt-static") {
+        return built_in::lookup(host).await;
+    }
+    Ok(tokio::net::lookup_host((host, 0)).await?.map(|found| found.ip()).collect())
 }
 
-fn resolver(system: Option<(ResolverConfig, ResolverOpts)>) -> Result<TokioResolver, NetError> {
-    let no_servers =
-        || (ResolverConfig::from_parts(None, Vec::new(), Vec::new()), ResolverOpts::default());
-    let (config, mut options) = system.unwrap_or_else(no_servers);
-    options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-    let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
-    *builder.options_mut() = options;
-    builder.build()
-}
-
-/// The builder for every HTTP client. It resolves names with [`system_resolver`].
+/// The builder for every HTTP client. It resolves names with [`lookup`].
 pub fn client_builder() -> reqwest::ClientBuilder {
-    reqwest::Client::builder().dns_resolver(LazyResolver::default())
+    reqwest::Client::builder().dns_resolver(ForHttp)
 }
 
-/// Created at the first lookup, because a client may be built outside the runtime.
-#[derive(Default)]
-struct LazyResolver(Arc<OnceCell<TokioResolver>>);
+struct ForHttp;
 
-impl Resolve for LazyResolver {
+impl Resolve for ForHttp {
     fn resolve(&self, name: Name) -> Resolving {
-        let cell = Arc::clone(&self.0);
         Box::pin(async move {
-            let resolver = cell.get_or_try_init(|| async { system_resolver() }).await?;
-            let found = resolver.lookup_ip(name.as_str()).await?;
+            let found = lookup(name.as_str()).await?.into_iter();
             // reqwest replaces port 0 with the port of the URL.
-            let addresses: Vec<_> =
-                found.iter().map(|address| SocketAddr::new(address, 0)).collect();
-            let addresses: Addrs = Box::new(addresses.into_iter());
+            let addresses: Addrs = Box::new(found.map(|address| SocketAddr::new(address, 0)));
             Ok(addresses)
         })
     }
@@ -60,10 +46,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn resolves_local_names_without_resolv_conf() {
-        let resolver = resolver(None).expect("a resolver");
-        let found = resolver.lookup_ip("localhost").await.expect("an address");
-        assert!(found.iter().any(|address| address.is_loopback()));
+    async fn local_names_and_literals_are_found() {
+        for host in ["127.0.0.1", "localhost", "::1", "[::1]"] {
+            let found = lookup(host).await.expect("an address");
+            assert!(found.first().is_some_and(IpAddr::is_loopback), "{host}: {found:?}");
+        }
     }
 
     #[tokio::test]

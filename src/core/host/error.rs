@@ -2,8 +2,6 @@
 
 use std::{io, sync::Arc};
 
-use hickory_resolver::net::NetError;
-
 use crate::{
     helper::Architecture,
     known_hosts::{Place, ReadError},
@@ -31,19 +29,24 @@ pub enum Error {
     Resolve {
         host: String,
         #[source]
-        source: Arc<NetError>,
+        source: Arc<io::Error>,
     },
     /// Nothing listens on the port.
     #[error("{host} refused the connection to port {port}")]
     Refused { host: String, port: u16 },
     /// No answer in time.
-    #[error("{host} port {port} did not answer within {seconds} s while {doing}")]
+    #[error(
+        "{host} port {port} did not answer within {seconds} s while {doing}{}",
+        quoted_banner(.banner)
+    )]
     Timeout {
         host: String,
         port: u16,
         seconds: u64,
         /// The activity, "connecting".
         doing: &'static str,
+        /// The server's banner, which may ask for an approval.
+        banner: String,
     },
     /// The TCP connection failed.
     #[error("connecting to {host} port {port} failed")]
@@ -69,8 +72,9 @@ pub enum Error {
     HostKey(#[from] Arc<HostKeyError>),
     /// Authentication failed.
     #[error(
-        "authentication as {user} on {host} failed; tried: {}",
-        if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") }
+        "authentication as {user} on {host} failed; tried: {}{}",
+        if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") },
+        quoted_banner(.banner)
     )]
     Login {
         host: String,
@@ -83,6 +87,9 @@ pub enum Error {
         is_cut: bool,
         /// The server rejected a usable credential, so the cause may be on the host.
         was_rejected: bool,
+        sent_password: bool,
+        /// The server's banner, which may give the reason.
+        banner: Box<str>,
     },
     /// The proxy command did not lead to an SSH server.
     #[error("the proxy command for {host} failed: {reason}{}", quoted(.output))]
@@ -143,6 +150,10 @@ pub enum Error {
         /// The architectures that have a helper.
         available: Vec<Architecture>,
     },
+}
+
+pub(crate) fn quoted_banner(banner: &str) -> String {
+    if banner.is_empty() { String::new() } else { format!("; its login banner is \"{banner}\"") }
 }
 
 fn quoted(output: &str) -> String {
@@ -400,8 +411,27 @@ impl Error {
                 refusal,
                 Refusal::Booting | Refusal::SudoNotAllowed | Refusal::Killed | Refusal::Silent
             ),
-            Self::Bastion { source, .. } => source.may_be_booting(),
+            Self::Bastion { source, .. } => source.may_be_booting() && !source.is_wrong_password(),
             _ => self.is_unreachable(),
+        }
+    }
+
+    /// Whether sshd or sudo rejected a password, so that more attempts could lock the account.
+    pub fn is_wrong_password(&self) -> bool {
+        match self {
+            Self::Login { sent_password, .. } => *sent_password,
+            Self::Start { refusal, .. } => *refusal == Refusal::SudoPasswordWrong,
+            Self::Bastion { source, .. } => source.is_wrong_password(),
+            _ => false,
+        }
+    }
+
+    /// Whether a firewall that limits the rate of connections fails like this.
+    pub(crate) fn may_be_rate_limit(&self) -> bool {
+        match self {
+            Self::Refused { .. } | Self::Forward { .. } => true,
+            Self::Bastion { source, .. } => source.may_be_rate_limit(),
+            _ => false,
         }
     }
 
@@ -440,10 +470,20 @@ impl Error {
             Self::Stopped { .. } => "run apply again; it continues where it stopped.".to_owned(),
             Self::Resolve { host, .. } => format!(
                 "use an IP address, or check that /etc/hosts or a name server in /etc/resolv.conf \
-                 resolves {host}. Other name services, such as mDNS and LDAP, are not queried."
+                 resolves {host}. Releases for Linux query no other name service, such as mDNS."
             ),
             Self::Refused { port, .. } => {
-                format!("check that sshd is running and listens on port {port}.")
+                format!(
+                    "check that sshd is running and listens on port {port}. If a firewall limits \
+                     the rate of connections (`ufw limit`), wait for 30 s."
+                )
+            }
+            Self::Timeout { banner, .. } if banner.contains("https://") => {
+                "if the banner asks for \
+                                                                            an approval, log in \
+                                                                            once with ssh, approve \
+                                                                            that, and try again."
+                    .to_owned()
             }
             Self::Timeout { doing, .. } if *doing == LOGGING_IN => {
                 "check whether the SSH agent is waiting for a confirmation, or the host is \
@@ -460,6 +500,13 @@ impl Error {
                                                             that no firewall drops the packets."
                 .to_owned(),
             Self::Handshake { source, .. } => match **source {
+                russh::Error::NoCommonAlgo { ref theirs, .. }
+                    if theirs.iter().any(|name| name.contains("-cert-")) =>
+                {
+                    "the host presents only certificates; add a `@cert-authority` line for their \
+                     authority to the known hosts, and remove host_key."
+                        .to_owned()
+                }
                 russh::Error::NoCommonAlgo { .. } => {
                     "the SSH server offers no supported algorithm; update it, or enable \
                      curve25519-sha256 and aes256-gcm@openssh.com."

@@ -21,15 +21,16 @@ use tracing::{debug, info};
 
 use crate::{
     Dial, Error, FirstUse, HelperSource, Node, SshTarget,
+    error::quoted_banner,
     launch::{CACHE, Launch, Trust},
     node::Operator,
     reachability::{Patience, REMEMBERED, Reachability},
+    rejections::Rejections,
     relay::Relay,
-    resolve::Resolver,
-    session::Session,
+    session::{Session, Shared},
 };
 
-/// The total number of attempts for a connection that is dropped or refused.
+/// The total number of attempts for a connection that is dropped.
 const ATTEMPTS: u32 = 3;
 
 /// The minimum delay before the second attempt, doubled before the third. Jitter adds up to the
@@ -60,6 +61,8 @@ trait Connect: Send + Sync {
     fn forget_failure(&self, target: &SshTarget) -> BoxFuture<'_, ()>;
     fn reachability(&self) -> &Reachability;
     fn relay(&self) -> &Relay;
+    fn rejections(&self) -> &Rejections;
+    fn sessions(&self) -> &Shared;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
 }
@@ -68,7 +71,8 @@ struct Connections {
     helpers: HelperSource,
     operator: Operator,
     relay: Relay,
-    resolver: Resolver,
+    sessions: Shared,
+    rejections: Rejections,
     cache: String,
     /// Replaces SSH.
     dial: Option<Arc<dyn Dial>>,
@@ -123,7 +127,8 @@ impl Pool {
             helpers,
             operator: Operator::new(operator),
             relay: Relay::default(),
-            resolver: Resolver::default(),
+            sessions: Shared::default(),
+            rejections: Rejections::default(),
             cache: cache.to_owned(),
             dial,
             slots: Mutex::default(),
@@ -142,10 +147,21 @@ impl Pool {
         self.0.node(target, patience).await
     }
 
-    /// Like [`Pool::node`], but a host that timed out recently gets the full connect timeout again.
-    pub async fn retry(&self, target: &SshTarget) -> Result<Node, Error> {
+    /// Like [`Pool::node`], for a host that may be booting: it gets the full connect timeout and
+    /// rejected keys again. Only a new machine also gets a rejected password again.
+    pub async fn retry(&self, target: &SshTarget, is_new_machine: bool) -> Result<Node, Error> {
         self.0.forget_failure(target).await;
+        self.0.rejections().forget(target, is_new_machine).await;
         self.node(target).await
+    }
+
+    /// The banner of an unfinished login on the route, as a clause for a caller's own timeout.
+    pub fn pending_banner(&self, target: &SshTarget) -> String {
+        let jumps =
+            std::iter::successors(target.profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
+        let hops = jumps.map(|hop| (&hop.host, hop.port)).chain([(&target.host, target.port)]);
+        hops.map(|(host, port)| quoted_banner(&held(&self.0.sessions().banner(host, port))))
+            .collect()
     }
 
     /// Whether a host has just failed to connect, or has not connected for `limit`.
@@ -256,6 +272,14 @@ impl Connect for Connections {
         &self.relay
     }
 
+    fn rejections(&self) -> &Rejections {
+        &self.rejections
+    }
+
+    fn sessions(&self) -> &Shared {
+        &self.sessions
+    }
+
     fn stop(&self) {
         self.stop.send_replace(true);
     }
@@ -272,6 +296,7 @@ impl Connect for Connections {
                 }
             });
             join_all(closing).await;
+            self.sessions.release();
         })
     }
 }
@@ -285,10 +310,11 @@ impl Connections {
     async fn connect(&self, target: &SshTarget) -> Result<Node, Error> {
         let mut stop = self.stop.subscribe();
         let stopped = || Error::Stopped { host: target.host.clone() };
+        let attempts = Box::pin(self.connect_with_retries(target));
         tokio::select! {
             biased;
             _ = stop.wait_for(|is_stopped| *is_stopped) => Err(stopped()),
-            node = self.connect_with_retries(target) => node,
+            node = self.rejections.guard(target, attempts) => node,
         }
     }
 
@@ -305,6 +331,7 @@ impl Connections {
                 Err(error)
                     if attempt < ATTEMPTS
                         && error.is_transient()
+                        && !error.may_be_rate_limit()
                         && started.elapsed() < SHORT_TIMEOUT =>
                 {
                     debug!(host = target.host, attempt, error = %error, "retrying");
@@ -323,7 +350,7 @@ impl Connections {
             let operator = self.operator.clone();
             return Node::over_wire(&target.host, dial.dial(target)?, timing, operator).await;
         }
-        let session = Session::open(target, &self.resolver).await?;
+        let session = Session::open(target, &self.sessions).await?;
         let logged_in = started.elapsed();
         let mut launch = Launch {
             host: &target.host,
@@ -368,3 +395,6 @@ fn pause(attempt: u32) -> Duration {
     let least = PAUSE * 2_u32.pow(attempt - 1);
     least + least * u32::from(byte[0]) / 255
 }
+
+#[cfg(test)]
+mod tests;

@@ -156,7 +156,7 @@ pub struct Bastion {
 /// Deadlines of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
-    /// For name resolution, the TCP connection and the key exchange of one hop.
+    /// For the TCP connection and the key exchange of one hop.
     pub connect: Duration,
     /// A shorter deadline for the TCP connection alone.
     pub accept: Option<Duration>,

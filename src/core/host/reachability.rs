@@ -36,7 +36,7 @@ impl Patience {
 
 /// What decides whether a TCP connection succeeds.
 #[derive(PartialEq, Eq, Hash)]
-struct Route {
+pub(crate) struct Route {
     host: String,
     port: u16,
     bastion: Option<Bastion>,
@@ -44,7 +44,7 @@ struct Route {
 }
 
 impl Route {
-    fn of(SshTarget { host, port, profile, .. }: &SshTarget) -> Self {
+    pub(crate) fn of(SshTarget { host, port, profile, .. }: &SshTarget) -> Self {
         let (bastion, proxy_command) = (profile.bastion.clone(), profile.proxy_command.clone());
         Self { host: host.clone(), port: *port, bastion, proxy_command }
     }
@@ -58,8 +58,28 @@ struct Failure {
     full_at: Option<Instant>,
 }
 
+/// Consecutive refusals of a route.
+struct Backoff {
+    error: Error,
+    since: Instant,
+    until: Instant,
+}
+
+/// The pause after a route has refused connections for this long.
+///
+/// `ufw limit` refuses a source that has tried 6 connections in 30 s, and counts the refused ones.
+/// One attempt in 8 s lets that lapse, and still finds a new VM soon after its boot. If that does
+/// not help, other processes share the limit.
+fn pause(refused_for: Duration) -> Duration {
+    if refused_for > Duration::from_mins(3) {
+        return Duration::from_secs(35);
+    }
+    refused_for.min(Duration::from_secs(8))
+}
+
 #[derive(Default)]
 struct Record {
+    backoff: Option<Backoff>,
     failure: Option<Failure>,
     /// The start of the first attempt without a result. It is in progress, or was cancelled.
     pending: Option<Instant>,
@@ -94,6 +114,19 @@ impl Reachability {
         patience: Patience,
         requested_at: Instant,
     ) -> Option<Error> {
+        let refusal = self.with(target, |record| {
+            let backoff = record.backoff.as_ref()?;
+            (Instant::now() < backoff.until).then(|| backoff.error.clone())
+        });
+        refusal.or_else(|| self.silence(target, patience, requested_at))
+    }
+
+    fn silence(
+        &self,
+        target: &SshTarget,
+        patience: Patience,
+        requested_at: Instant,
+    ) -> Option<Error> {
         let failure = self.with(target, |record| record.failure.clone())?;
         let at = if patience.is_brief() { failure.at } else { failure.full_at? };
         let is_reused = match patience {
@@ -107,16 +140,21 @@ impl Reachability {
 
     /// Records the result of an attempt. Any answer, also a refusal, shows that the route works.
     pub(crate) fn record(&self, target: &SshTarget, error: Option<&Error>, is_full: bool) {
+        let refusal = error.filter(|error| error.may_be_rate_limit()).cloned();
         let (at, error) = (Instant::now(), error.filter(|error| error.is_unanswered()).cloned());
         self.with(target, |record| {
-            let before = std::mem::take(record).failure;
+            let Record { failure: before, backoff, .. } = std::mem::take(record);
+            let since =
+                backoff.filter(|last| at < last.until + REMEMBERED).map_or(at, |last| last.since);
+            record.backoff =
+                refusal.map(|error| Backoff { error, since, until: at + pause(at - since) });
             let full_at = if is_full { Some(at) } else { before.and_then(|before| before.full_at) };
             record.failure = error.map(|error| Failure { error, at, full_at });
         });
     }
 
     pub(crate) fn has_failed(&self, target: &SshTarget) -> bool {
-        self.failure(target, Patience::BriefOnce, Instant::now()).is_some()
+        self.silence(target, Patience::BriefOnce, Instant::now()).is_some()
     }
 }
 
@@ -134,7 +172,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_failure_serves_other_logins_but_no_caller_that_needs_a_new_or_longer_attempt() {
-        let timeout = |doing| Error::Timeout { host: String::new(), port: 22, seconds: 4, doing };
+        let timeout = |doing| Error::Timeout {
+            host: String::new(),
+            port: 22,
+            seconds: 4,
+            doing,
+            banner: String::new(),
+        };
         let record = Reachability::default();
         let spared = || {
             let is_spared =

@@ -43,7 +43,12 @@ pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(secret, "…");
     }
-    let joined = in_one_line(&text, redact);
+    excerpt(&in_one_line(&text, redact))
+}
+
+/// The end of `text` as one line without control characters. Nothing is redacted.
+pub(crate) fn excerpt(text: &str) -> String {
+    let joined = in_one_line(text, |line| line.trim().to_owned());
     let surplus = joined.len().saturating_sub(SHOWN_BYTES);
     let start = (surplus..joined.len()).find(|at| joined.is_char_boundary(*at)).unwrap_or(0);
     joined[start..].to_owned()

@@ -53,11 +53,9 @@ pub(crate) fn client(
     }
     let context = TlsContext::builder().with_trust_store(roots).build();
     let context = context.map_err(|error| failed(error.to_string()))?;
-    let resolver = Resolver::new()
-        .ok_or_else(|| failed("the system's DNS configuration is unusable".to_owned()))?;
     let proxy = proxy::for_aws(proxy)?;
     let through = |proxy: ProxyConfig| {
-        let (context, resolver) = (context.clone(), resolver.clone());
+        let context = context.clone();
         // The other methods of the builder have no proxy setting.
         Builder::new().build_with_connector_fn(move |settings, components| {
             let mut connector = Connector::builder().proxy_config(proxy.clone());
@@ -66,7 +64,7 @@ pub(crate) fn client(
             connector
                 .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
                 .tls_context(context.clone())
-                .build_with_resolver(resolver.clone())
+                .build_with_resolver(Resolver)
         })
     };
     let (direct, proxied) = (through(ProxyConfig::disabled()), through(proxy));

@@ -3,7 +3,7 @@
 //! The kernel accepts or refuses a connection however busy the service is. So a service whose port
 //! accepts connections gets [`SLOW_TIMEOUT`] to respond, and nothing waits that long for any other.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use futures::future::select_ok;
 use reqwest::Url;
@@ -25,13 +25,7 @@ pub(crate) async fn accepts(url: &str) -> bool {
 async fn connect(url: &str) -> Option<TcpStream> {
     let url = Url::parse(url).ok()?;
     let (host, port) = (url.host_str()?, url.port_or_known_default()?);
-    let addresses: Vec<IpAddr> = if let Ok(address) = host.trim_matches(['[', ']']).parse() {
-        vec![address]
-    } else {
-        let resolver = dns::system_resolver().ok()?;
-        let found = resolver.lookup_ip(host).await.ok()?;
-        found.iter().collect()
-    };
+    let addresses = dns::lookup(host).await.ok()?;
     if addresses.is_empty() {
         return None;
     }

@@ -37,6 +37,7 @@ fn timeout_error(target: &SshTarget) -> Error {
         port: target.port,
         seconds: 10,
         doing: "connecting",
+        banner: String::new(),
     }
 }
 

@@ -12,8 +12,8 @@ pub struct Probe {
     pub is_linearizable: bool,
 }
 
-/// Whether a member's vote can be relied on in a [`Quorum`](crate::etcd::quorum::Quorum), or else the
-/// first reason why not.
+/// Whether a member's vote can be relied on in a [`Quorum`](crate::etcd::quorum::Quorum), or else
+/// the first reason why not.
 ///
 /// A healthy member meets all of these conditions:
 ///

@@ -9,8 +9,9 @@ use crate::{
     Bastion, Error, HostKeyError, Identity, KnownHosts, Secret,
     loopback::{
         observe, pool, profile,
+        proxy::Proxy,
         sshd::{self, KINDS, Sshd, command, keygen, run},
-        target, target_with,
+        target, target_with, wait_until,
     },
 };
 
@@ -260,4 +261,39 @@ async fn names_an_unsupported_key_encryption_instead_of_blaming_the_passphrase()
     });
     let error = pool(&sshd).node(&target).await.expect_err("no usable key");
     assert!(error.to_string().contains("ssh-keygen -p"), "{error}");
+}
+
+#[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
+async fn hosts_share_one_login_to_their_bastion_until_it_is_cut() {
+    let (hop, hosts) = (Sshd::start().await, [Sshd::start().await, Sshd::start().await]);
+    let proxy = Proxy::start(hop.port()).await;
+    let host_key = hop.host_key("ed25519").parse().ok();
+    let shared = Bastion { port: proxy.port(), host_key, ..bastion(&hop) };
+    let targets = hosts
+        .each_ref()
+        .map(|host| target_with(host, |profile| profile.bastion = Some(shared.clone())));
+    let pool = pool(&hosts[0]);
+    for logins in [1, 2] {
+        let (one, other) = tokio::join!(pool.node(&targets[0]), pool.node(&targets[1]));
+        let (one, other) = (one.expect("a connection"), other.expect("a connection"));
+        assert_eq!(observe(&one).await, observe(&other).await);
+        assert_eq!(hop.log().matches("Accepted publickey").count(), logins);
+        proxy.cut();
+        wait_until("both are cut", async || !one.is_alive().await && !other.is_alive().await).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs sshd; runs in `cargo lab test`"]
+async fn a_failed_login_quotes_the_banner_as_plain_text() {
+    let sshd = Sshd::with(|directory| {
+        let file = directory.join("banner");
+        fs::write(&file, "Approve\x1bat\nhttps://login.test/?token=1\n").expect("a file");
+        format!("Banner {}", file.display())
+    })
+    .await;
+    let target = target_with(&sshd, |profile| profile.identities.clear());
+    let error = pool(&sshd).node(&target).await.expect_err("there is no key").to_string();
+    assert!(error.ends_with("banner is \"Approve at / https://login.test/?token=1\""), "{error}");
 }

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use formats::text::decode;
+use formats::{mutex::held, text::decode};
 use russh::{
     AgentAuthError, MethodKind, MethodSet,
     client::{AuthResult, Handle, KeyboardInteractiveAuthResponse},
@@ -21,7 +21,7 @@ use russh::{
     },
 };
 
-use super::peer::Peer;
+use super::{peer::Peer, shared::Banner};
 use crate::{
     Error, Identity, Secret,
     host_key::type_and_key,
@@ -37,6 +37,7 @@ pub(crate) async fn login(
     host: &str,
     user: &str,
     identities: &[Identity],
+    banner: &Banner,
 ) -> Result<(), Error> {
     let mut login = Login {
         handle,
@@ -46,6 +47,7 @@ pub(crate) async fn login(
         offered: Vec::new(),
         selected: Vec::new(),
         was_rejected: false,
+        sent_password: false,
         rsa_hashes: None,
     };
     if login.all(identities).await {
@@ -65,6 +67,8 @@ pub(crate) async fn login(
         tried: login.tried,
         is_cut,
         was_rejected: login.was_rejected,
+        sent_password: login.sent_password,
+        banner: held(banner).as_str().into(),
     })
 }
 
@@ -78,6 +82,7 @@ struct Login<'a> {
     /// Public keys that key files select from the agent.
     selected: Vec<PublicKey>,
     was_rejected: bool,
+    sent_password: bool,
     rsa_hashes: Option<Vec<HashAlg>>,
 }
 
@@ -307,6 +312,11 @@ impl Login<'_> {
             if self.note_answer("password", answer) {
                 return true;
             }
+            // A server that still offers the method has checked the password.
+            if self.accepted.contains(&MethodKind::Password) {
+                self.sent_password = true;
+                return false;
+            }
         }
         // With PAM, the password is the answer to a prompt.
         if !self.may(MethodKind::KeyboardInteractive) {
@@ -327,6 +337,7 @@ impl Login<'_> {
                 }
                 KeyboardInteractiveAuthResponse::InfoRequest { prompts, .. } => prompts,
             };
+            self.sent_password |= prompts.iter().any(|prompt| !prompt.echo);
             // An echoed prompt asks for a name or a code, not for the password.
             let responses = prompts
                 .iter()

@@ -6,9 +6,11 @@ mod algorithms;
 mod auth;
 mod dial;
 mod peer;
+mod shared;
 
 use std::{
     io,
+    net::SocketAddr,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -25,6 +27,7 @@ use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
 use dial::dial;
 use formats::mutex::held;
 use peer::Peer;
+pub(crate) use shared::Shared;
 
 use crate::{
     Error, FirstUse, HostKey, Identity, SshTarget, Timing,
@@ -33,7 +36,6 @@ use crate::{
     known_hosts::{self, KnownKeys},
     profile::{self, Bastion},
     proxy_command::ProxyProcess,
-    resolve::Resolver,
 };
 
 /// The SSH channel window, large enough for high-latency links.
@@ -43,7 +45,7 @@ const WINDOW_BYTES: u32 = 16 << 20;
 pub(crate) struct Session {
     pub(crate) handle: Handle<Peer>,
     /// The jump host's session, which must stay open because this one is tunneled through it.
-    _through: Option<Box<Self>>,
+    _through: Option<Arc<Self>>,
     _proxy: Option<ProxyProcess>,
 }
 
@@ -60,11 +62,12 @@ struct Hop<'a> {
     /// Used only by the first hop.
     proxy_command: Option<&'a str>,
     timing: &'a Timing,
+    shared: &'a Shared,
 }
 
 impl Session {
     /// Connects to the target, through its bastions.
-    pub(crate) async fn open(target: &SshTarget, resolver: &Resolver) -> Result<Self, Error> {
+    pub(crate) async fn open(target: &SshTarget, shared: &Shared) -> Result<Self, Error> {
         let profile = &target.profile;
         let hop = Hop {
             host: &target.host,
@@ -77,8 +80,9 @@ impl Session {
             first_use: profile.first_use.as_ref(),
             proxy_command: profile.proxy_command.as_deref(),
             timing: &profile.timing,
+            shared,
         };
-        open(hop, profile.bastion.as_ref(), resolver).await
+        open(hop, profile.bastion.as_ref()).await
     }
 
     /// Whether the peer responds within `limit`. Detects connections that died while this machine
@@ -89,52 +93,35 @@ impl Session {
     }
 }
 
-fn open<'a>(
-    hop: Hop<'a>,
-    bastion: Option<&'a Bastion>,
-    resolver: &'a Resolver,
-) -> BoxFuture<'a, Result<Session, Error>> {
+fn open<'a>(hop: Hop<'a>, bastion: Option<&'a Bastion>) -> BoxFuture<'a, Result<Session, Error>> {
     Box::pin(async move {
         let through = match bastion {
             None => None,
             Some(bastion) => {
-                let outer = Hop {
-                    host: &bastion.host,
-                    port: bastion.port,
-                    user: &bastion.user,
-                    identities: &bastion.identities,
-                    known_hosts: &bastion.known_hosts,
-                    host_key: bastion.host_key.as_ref(),
-                    host_key_alias: bastion.host_key_alias.as_deref(),
-                    first_use: None,
-                    proxy_command: hop.proxy_command,
-                    timing: hop.timing,
-                };
-                let session =
-                    open(outer, bastion.bastion.as_deref(), resolver).await.map_err(|source| {
-                        match source {
-                            // Errors of earlier hops already name their hop.
-                            Error::Bastion { .. } => source,
-                            source => Error::Bastion {
-                                bastion: bastion.host.clone(),
-                                host: hop.host.to_owned(),
-                                source: Box::new(source),
-                            },
-                        }
-                    })?;
-                Some((Box::new(session), bastion.host.as_str()))
+                let session = hop.shared.bastion(bastion, &hop).await.map_err(|source| {
+                    match source {
+                        // Errors of earlier hops already name their hop.
+                        Error::Bastion { .. } => source,
+                        source => Error::Bastion {
+                            bastion: bastion.host.clone(),
+                            host: hop.host.to_owned(),
+                            source: Box::new(source),
+                        },
+                    }
+                })?;
+                Some((session, bastion.host.as_str()))
             }
         };
-        hop.connect(through, resolver).await
+        hop.connect(through).await
     })
 }
 
 impl Hop<'_> {
-    async fn connect(
-        &self,
-        through: Option<(Box<Session>, &str)>,
-        resolver: &Resolver,
-    ) -> Result<Session, Error> {
+    async fn connect(&self, through: Option<(Arc<Session>, &str)>) -> Result<Session, Error> {
+        let is_direct = through.is_none() && self.proxy_command.is_none();
+        let addresses = if is_direct { self.addresses().await? } else { Vec::new() };
+        let banner = self.shared.banner(self.host, self.port);
+        held(&banner).clear();
         let (name, port) = self.known_as();
         let known = KnownKeys::read(self.known_hosts, name, port)?;
         let mut algorithms = self.algorithms(&known);
@@ -145,7 +132,7 @@ impl Hop<'_> {
             let attempt = self.exchange(
                 through.as_ref(),
                 (&mut proxy, &mut doing),
-                resolver,
+                &addresses,
                 &known,
                 &algorithms,
             );
@@ -159,10 +146,12 @@ impl Hop<'_> {
             }
             match handshake {
                 Ok((mut handle, key)) => {
-                    let login = auth::login(&mut handle, self.host, self.user, self.identities);
+                    let login =
+                        auth::login(&mut handle, self.host, self.user, self.identities, &banner);
                     timeout(self.timing.login, login)
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
+                    held(&banner).clear();
                     // Not before the login: cloud-init replaces the image's host keys before it
                     // authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
@@ -194,6 +183,13 @@ impl Hop<'_> {
         }
     }
 
+    async fn addresses(&self) -> Result<Vec<SocketAddr>, Error> {
+        let failed =
+            |source| Error::Resolve { host: self.host.to_owned(), source: Arc::new(source) };
+        let found = dns::lookup(self.host).await.map_err(failed)?;
+        Ok(found.into_iter().map(|address| SocketAddr::new(address, self.port)).collect())
+    }
+
     /// Host and port under which `known_hosts` lists this hop. OpenSSH appends no port to an alias.
     fn known_as(&self) -> (&str, u16) {
         self.host_key_alias.map_or((self.host, self.port), |alias| (alias, 22))
@@ -203,9 +199,9 @@ impl Hop<'_> {
     /// `doing`, so that they outlive a timeout.
     async fn exchange(
         &self,
-        through: Option<&(Box<Session>, &str)>,
+        through: Option<&(Arc<Session>, &str)>,
         (proxy, doing): (&mut Option<ProxyProcess>, &mut &'static str),
-        resolver: &Resolver,
+        addresses: &[SocketAddr],
         known: &KnownKeys,
         algorithms: &[Algorithm],
     ) -> Result<(Handle<Peer>, Option<PublicKey>), Error> {
@@ -218,6 +214,7 @@ impl Hop<'_> {
             pinned: self.host_key.cloned(),
             known: known.clone(),
             verdict: Arc::clone(&verdict),
+            banner: self.shared.banner(self.host, self.port),
         };
         let config = Arc::new(self.config(known, algorithms));
         let handshake = match (through, self.proxy_command) {
@@ -228,12 +225,8 @@ impl Hop<'_> {
                 client::connect_stream(config, stream, peer).await
             }
             (None, None) => {
-                let addresses = resolver
-                    .addresses(self.host, self.port)
-                    .await
-                    .map_err(|source| Error::Resolve { host: self.host.to_owned(), source })?;
                 let stream = self
-                    .accepted(dial(&addresses))
+                    .accepted(dial(addresses))
                     .await?
                     .map_err(|error| self.connect_error(error))?;
                 // The traffic is small requests and responses, which Nagle's algorithm would delay.
@@ -326,6 +319,7 @@ impl Hop<'_> {
             port: self.port,
             seconds: limit.as_secs(),
             doing,
+            banner: held(&self.shared.banner(self.host, self.port)).clone(),
         }
     }
 

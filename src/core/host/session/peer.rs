@@ -11,8 +11,9 @@ use russh::{
     client::{self, ChannelOpenHandle, Msg},
     keys::{PublicKey, PublicKeyOrCertificate},
 };
-use tracing::debug;
+use tracing::info;
 
+use super::shared::Banner;
 use crate::{
     FirstUse, HostKey,
     error::HostKeyError,
@@ -34,6 +35,7 @@ pub(crate) struct Peer {
     pub(super) known: KnownKeys,
     pub(super) first_use: Option<FirstUse>,
     pub(super) verdict: Arc<Mutex<Option<KeyCheck>>>,
+    pub(super) banner: Banner,
 }
 
 impl Peer {
@@ -113,8 +115,9 @@ impl client::Handler for Peer {
         banner: &str,
         _: &mut client::Session,
     ) -> Result<(), russh::Error> {
-        let banner = text::printable(banner, &[]);
-        debug!(host = self.host, banner, "received the SSH banner");
+        let mut received = held(&self.banner);
+        *received = text::excerpt(&format!("{received}\n{banner}"));
+        info!(host = self.host, banner = *received, "received the SSH banner");
         Ok(())
     }
 

@@ -128,7 +128,10 @@ impl HostAccess {
             response.await.map_err(|error| error.to_string())
         };
         let result = tokio::time::timeout(self.timeout, call).await;
-        result.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
+        result.unwrap_or_else(|_| {
+            let banner = self.pool.pending_banner(target);
+            Err(format!("no response within {} s{banner}", self.timeout.as_secs()))
+        })
     }
 }
 
@@ -168,6 +171,8 @@ mod tests {
     #[test]
     fn a_failed_login_says_where_its_settings_come_from() {
         let rejected = host::Error::Login {
+            banner: "".into(),
+            sent_password: false,
             host: "etcd-1".to_owned(),
             user: "root".to_owned(),
             tried: Vec::new(),

@@ -42,7 +42,10 @@ pub(crate) async fn observe_hosts(
                 errors.push(error);
                 fact
             }
-            Err(_) => Fact::Unknown(format!("it did not answer within {} s", limit.as_secs())),
+            Err(_) => {
+                let banner = hosts.context().pool.pending_banner(hosts.target(&key));
+                Fact::Unknown(format!("it did not answer within {} s{banner}", limit.as_secs()))
+            }
         };
         facts.insert(key, fact);
     }

@@ -138,8 +138,7 @@ mod soak {
     }
 
     #[test]
-    fn reinstalled_hosts_are_recovered_and_then_lost_with_only_a_manual_backup_of_the_ca() -> Outcome
-    {
+    fn reinstalled_hosts_are_recovered_and_then_lost_with_a_manual_ca_backup() -> Outcome {
         let operator = Operator::start("twice", 3)?;
         let edits = edits(&operator)?;
         (1..=3).try_for_each(|host| operator.reinstall(host))?;

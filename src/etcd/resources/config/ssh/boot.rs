@@ -44,10 +44,11 @@ pub(super) async fn wait(
     let waits = nodes.iter().map(|(key, node)| async move {
         let target = context.target(node).ok()?;
         let mut reason = "it did not answer".to_owned();
+        let ready = until_ready(context, &target, node.machine.is_some(), &mut reason);
         let mut stop = context.stop.subscribe();
         tokio::select! {
             _ = stop.wait_for(|is_stopped| *is_stopped) => return None,
-            ready = timeout(limit, until_ready(context, &target, &mut reason)) => ready.err()?,
+            ready = timeout(limit, ready) => ready.err()?,
         };
         let summary = format!("Host {} was not ready within {} s", node.host, limit.as_secs());
         let detail = format!("The last check found: {reason}.");
@@ -61,14 +62,19 @@ pub(super) async fn wait(
     diagnostics
 }
 
-async fn until_ready(context: &Context, target: &SshTarget, last_reason: &mut String) {
+async fn until_ready(
+    context: &Context,
+    target: &SshTarget,
+    is_new: bool,
+    last_reason: &mut String,
+) {
     let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
     let mut has_waited = false;
     loop {
-        let mut obstacle = check(context, target, has_waited).await;
+        let mut obstacle = check(context, target, is_new, has_waited).await;
         if obstacle.is_none() && has_waited {
             sleep(REBOOT_GRACE).await;
-            obstacle = check(context, target, true).await;
+            obstacle = check(context, target, is_new, true).await;
         }
         let Some(reason) = obstacle else { return };
         let elapsed_s = started.elapsed().as_secs();
@@ -80,9 +86,15 @@ async fn until_ready(context: &Context, target: &SshTarget, last_reason: &mut St
 }
 
 /// Why the host is not ready; `None` if it is, or if waiting cannot help.
-async fn check(context: &Context, target: &SshTarget, is_booting: bool) -> Option<String> {
-    let node = match context.pool.retry(target).await {
+async fn check(
+    context: &Context,
+    target: &SshTarget,
+    is_new: bool,
+    is_booting: bool,
+) -> Option<String> {
+    let node = match context.pool.retry(target, is_new).await {
         Ok(node) => node,
+        Err(error) if error.is_wrong_password() && !is_new => return None,
         Err(error) => return error.may_be_booting().then(|| chain(&error)),
     };
     let query = |path: &str| FileQuery { path: path.to_owned(), content: false };
