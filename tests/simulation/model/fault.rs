@@ -421,7 +421,9 @@ impl World {
     }
 
     fn wipe(&mut self, key: &NodeKey) -> &'static str {
-        let is_spare = self.hosts[key].data.is_none_or(|data| !self.votes(data.member_id));
+        // One of two voters lacks data only during a restore, and losing it would cost the quorum.
+        let is_pair = self.voters() == 2 && self.desired.nodes.len() == 2;
+        let is_spare = self.hosts[key].data.map_or(!is_pair, |data| !self.votes(data.member_id));
         // The last ledger entry is the only record of the cluster.
         let owners = self.hosts.values().filter(|host| host.has_cluster());
         if (!is_spare && self.spare_voters() == 0)
