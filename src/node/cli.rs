@@ -14,7 +14,7 @@ use crate::{
     etcd::{defragment, drain, etcdctl, stop},
     files::{record::VERSION_LINE, root::Root},
     pki::{ca, renew},
-    proxy, remove, server,
+    proxy, remove, report, server,
     state::loaded,
     status,
 };
@@ -29,6 +29,8 @@ const USAGE_ERROR: u8 = 64;
 enum Command {
     /// List the managed resources on this host and their state
     Status,
+    /// For the read-only login: print the facts that a plan needs, in the provider's encoding
+    Report,
     /// Run etcdctl against a cluster's member on this host, with this host's client certificate
     Etcdctl {
         cluster: String,
@@ -188,6 +190,7 @@ async fn run(command: Command) -> Result<String, String> {
         Command::Renew { certificate, key, issuer, force } => {
             renew::run(&certificate, &key, &issuer, force).await
         }
+        Command::Report => Box::pin(report::run()).await.map_err(|failed| failed.to_string()),
         Command::RecordStart { unit } => record_start(unit).await,
         Command::Status => tokio::task::block_in_place(status::status),
         Command::Etcdctl { cluster, arguments } => {

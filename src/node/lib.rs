@@ -28,6 +28,7 @@ mod pki;
 mod progress;
 mod proxy;
 mod remove;
+mod report;
 mod secret;
 mod server;
 mod state;

@@ -1,12 +1,15 @@
 //! The provider itself: its configuration block and its resources.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
+};
 
 use async_trait::async_trait;
 use etcd_resources::{Etcd, EtcdConfig};
 use formats::mutex::held;
 use host::{Dial, HelperSource};
-use model::{Model, Path, Problems, Schema, Value};
+use model::{Model, Path, Problem, Problems, Schema, Value};
 use runtime::{
     session::Session,
     ssh::{Logins, SshConfig},
@@ -48,6 +51,7 @@ pub struct EtcdProvider {
     etcd: Etcd,
     talos: Talos,
     session: Mutex<Option<Arc<Session>>>,
+    is_read_only: AtomicBool,
     /// How hosts are reached, if not by SSH.
     dial: Option<Arc<dyn Dial>>,
 }
@@ -133,7 +137,19 @@ impl Provider for EtcdProvider {
         self.etcd.configure(session.clone(), &config.etcd, &mut diagnostics);
         self.talos.configure(session.clone(), &config.talos, &mut diagnostics);
         *held(&self.session) = session;
+        self.is_read_only.store(config.ssh.is_read_only(), Ordering::Relaxed);
         diagnostics
+    }
+
+    fn refuses_changes(&self) -> Option<Problem> {
+        self.is_read_only.load(Ordering::Relaxed).then(|| {
+            Problem::error(
+                "The provider is read-only",
+                "With read_only or ETCD_READ_ONLY, no resource is created, changed or destroyed. \
+                 Nothing was changed.",
+            )
+            .with_hint("Unset it, and apply with the full login.")
+        })
     }
 
     fn stop(&self) {

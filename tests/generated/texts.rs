@@ -90,7 +90,7 @@ pub(crate) fn code(messages: &str) -> String {
         words.any(|word| word == name)
     };
     let is_answer = |name: &str| name.ends_with("Response") || name.ends_with("Event");
-    let mut reached: BTreeSet<&str> = BTreeSet::from(["Failure"]);
+    let mut reached: BTreeSet<&str> = BTreeSet::from(["Failure", "Report"]);
     reached.extend(types.iter().map(|found| found.name).filter(|name| is_answer(name)));
     loop {
         let more: Vec<&str> = types

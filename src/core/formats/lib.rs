@@ -20,6 +20,7 @@ pub mod name;
 pub mod pki;
 #[cfg(test)]
 mod properties;
+pub mod report;
 pub mod system_user;
 pub mod text;
 pub mod timestamp;

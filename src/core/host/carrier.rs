@@ -8,6 +8,7 @@ use tokio::{io::DuplexStream, sync::watch, time::timeout};
 use crate::{
     Error, SshTarget,
     pipe::{Ending, Watch},
+    report::Reporter,
     session::Session,
 };
 
@@ -41,6 +42,10 @@ pub(crate) trait Carrier: Send + Sync {
 
     /// Notifies the peer of the disconnect.
     fn close(&self) -> BoxFuture<'_, ()>;
+    /// Set for the read-only login.
+    fn reporter(&self) -> Option<&Reporter> {
+        None
+    }
 }
 
 /// An SSH session, and the helper that runs in it.
@@ -67,11 +72,7 @@ impl Carrier for Ssh {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {
-            let session = &self.session.handle;
-            // Best effort: this fails on a dead connection.
-            let _ = session.disconnect(russh::Disconnect::ByApplication, "", "").await;
-        })
+        Box::pin(self.session.close())
     }
 }
 

@@ -172,6 +172,9 @@ impl Launch<'_> {
                 }
                 Some(ChannelMsg::Data { data }) => {
                     received.pending.extend_from_slice(&data);
+                    if received.has_report() {
+                        return Err(self.refused(Refusal::ReadOnlyLogin, String::new()));
+                    }
                     while let Some(line) = received.line(&nonce) {
                         match line {
                             Line::Ready { version } => {
@@ -369,6 +372,11 @@ impl Launch<'_> {
 }
 
 impl Received {
+    /// Whether the forced command of the read-only login has run in place of the launch script.
+    fn has_report(&self) -> bool {
+        String::from_utf8_lossy(&self.pending).contains(formats::report::PREFIX)
+    }
+
     /// The next protocol line. Other lines are part of the banner.
     fn line(&mut self, nonce: &str) -> Option<Line> {
         while let Some(at) = self.pending.iter().position(|byte| *byte == b'\n') {

@@ -32,6 +32,7 @@ mod reachability;
 mod refusal;
 mod rejections;
 mod relay;
+mod report;
 mod session;
 mod short_scalar;
 mod text;

@@ -35,14 +35,17 @@ use crate::{
     launch::Launched,
     node_error::{NodeError, NodeErrorKind},
     proto::{
-        Failure, InstallHeader, InstallRequest, InstallResponse, ReplayDeltasRequest,
-        ReplayDeltasResponse, ReplayHeader, StageHeader, StageSnapshotRequest,
-        StageSnapshotResponse, install_request::Part, node_client::NodeClient,
-        replay_deltas_request, stage_snapshot_request,
+        Failure, InstallHeader, InstallRequest, InstallResponse, ObserveRequest, ObserveResponse,
+        ReadRbacRequest, ReadRbacResponse, ReplayDeltasRequest, ReplayDeltasResponse, ReplayHeader,
+        StageHeader, StageSnapshotRequest, StageSnapshotResponse, install_request::Part,
+        node_client::NodeClient, replay_deltas_request, stage_snapshot_request,
     },
+    report::{Question, Reporter},
     session::Session,
 };
 
+/// gRPC needs a URL. Nothing resolves it.
+const ORIGIN: &str = "http://etcd-node.internal";
 /// The flow-control window of one call, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
 
@@ -56,7 +59,7 @@ const MESSAGE_LIMIT: usize = 16 << 20;
 /// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200
 /// clusters fit. It is no higher because a response with many empty fields takes up to 200 times
 /// its size in memory.
-const ANSWER_LIMIT: usize = 4 << 20;
+pub(crate) const ANSWER_LIMIT: usize = 4 << 20;
 
 /// Archives are sent in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -145,6 +148,22 @@ impl Node {
         Self::open(host, wire.stream, carrier, String::new(), timing, operator).await
     }
 
+    /// The read-only login. Its client is connected to nothing.
+    pub(crate) fn over_reports(
+        host: &str,
+        reporter: Reporter,
+        timing: &Timing,
+        operator: Operator,
+    ) -> Self {
+        let nowhere = tower::service_fn(|_: Uri| {
+            std::future::ready(Err::<TokioIo<tokio::io::Empty>, _>(io::Error::from(
+                io::ErrorKind::NotConnected,
+            )))
+        });
+        let channel = Endpoint::from_static(ORIGIN).connect_with_connector_lazy(nowhere);
+        Self::new(host, channel, Box::new(reporter), String::new(), timing, operator)
+    }
+
     async fn open(
         host: &str,
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -159,7 +178,7 @@ impl Node {
             let stream = stream.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected));
             std::future::ready(stream.map(TokioIo::new))
         });
-        let channel = Endpoint::from_static("http://etcd-node.internal")
+        let channel = Endpoint::from_static(ORIGIN)
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_keep_alive_interval(timing.keepalive_interval)
@@ -168,6 +187,17 @@ impl Node {
             .connect_with_connector(connector)
             .await
             .map_err(|_| Error::Cut { host: host.to_owned(), doing: "connecting to the helper" })?;
+        Ok(Self::new(host, channel, carrier, version, timing, operator))
+    }
+
+    fn new(
+        host: &str,
+        channel: Channel,
+        carrier: Box<dyn Carrier>,
+        version: String,
+        timing: &Timing,
+        operator: Operator,
+    ) -> Self {
         let client = NodeClient::with_interceptor(channel, operator)
             .max_decoding_message_size(ANSWER_LIMIT)
             .max_encoding_message_size(MESSAGE_LIMIT);
@@ -178,7 +208,7 @@ impl Node {
             used_ms: AtomicU64::new(now_ms()),
             keepalive_interval: timing.keepalive_interval,
         };
-        Ok(Self { connection: Arc::new(connection), client })
+        Self { connection: Arc::new(connection), client }
     }
 
     /// Version of the helper, as it reported at startup.
@@ -221,6 +251,44 @@ impl Node {
         let answer = tokio::time::timeout(limit, self.call(name, call)).await;
         let seconds = limit.as_secs();
         answer.unwrap_or_else(|_| Err(self.failed(name, NodeErrorKind::Silent { seconds })))
+    }
+
+    /// Observes the host. Unlike [`Node::call`], this also works with the read-only login.
+    pub async fn observe(
+        &self,
+        limit: Duration,
+        request: ObserveRequest,
+    ) -> Result<ObserveResponse, NodeError> {
+        match self.connection.carrier.reporter() {
+            Some(reporter) => self.look_up(reporter, limit, "Observe", &request).await,
+            None => self.call_within(limit, "Observe", rpc!(observe, request)).await,
+        }
+    }
+
+    /// The same for a cluster's users and roles.
+    pub async fn read_rbac(
+        &self,
+        limit: Duration,
+        request: ReadRbacRequest,
+    ) -> Result<ReadRbacResponse, NodeError> {
+        match self.connection.carrier.reporter() {
+            Some(reporter) => self.look_up(reporter, limit, "ReadRbac", &request).await,
+            None => self.call_within(limit, "ReadRbac", rpc!(read_rbac, request)).await,
+        }
+    }
+
+    async fn look_up<Q: Question>(
+        &self,
+        reporter: &Reporter,
+        limit: Duration,
+        name: &'static str,
+        question: &Q,
+    ) -> Result<Q::Response, NodeError> {
+        let (answer, seconds) =
+            (tokio::time::timeout(limit, reporter.answer(question)).await, limit.as_secs());
+        answer
+            .unwrap_or(Err(NodeErrorKind::Silent { seconds }))
+            .map_err(|kind| self.failed(name, kind))
     }
 
     /// Streams a release archive to the host, which installs it.
@@ -327,7 +395,9 @@ impl Node {
 
     /// Converts the status of a failed call or response stream.
     pub async fn error(&self, call: &'static str, status: Status) -> NodeError {
-        let kind = if let Some(failure) = failure(&status) {
+        let kind = if self.connection.carrier.reporter().is_some() {
+            NodeErrorKind::NotReported("the read-only login cannot do this".to_owned())
+        } else if let Some(failure) = failure(&status) {
             NodeErrorKind::Failed(Box::new(failure))
         } else if is_too_large(&status) {
             NodeErrorKind::TooLarge { limit_mib: ANSWER_LIMIT >> 20 }

@@ -83,6 +83,8 @@ pub enum NodeErrorKind {
     Silent { seconds: u64 },
     /// The response exceeds the size limit.
     TooLarge { limit_mib: usize },
+    /// The read-only login has no response to this call. That says nothing about the host.
+    NotReported(String),
     /// The archive to be sent could not be read.
     Archive(io::Error),
     /// A status without failure details, which is a bug in the provider or the helper.
@@ -117,6 +119,7 @@ impl fmt::Display for NodeErrorKind {
                 "the response exceeds the limit of {limit_mib} MiB; the host may have too many \
                  clusters"
             ),
+            Self::NotReported(why) => f.write_str(why),
             Self::Archive(error) => write!(f, "the archive could not be read: {error}"),
             Self::Status(status) => {
                 write!(f, "{:?}: {}", status.code(), text::shown(status.message()))
@@ -148,6 +151,7 @@ impl NodeError {
             }
             NodeErrorKind::TooLarge { .. }
             | NodeErrorKind::Archive(_)
+            | NodeErrorKind::NotReported(_)
             | NodeErrorKind::Status(_) => false,
         }
     }
@@ -158,6 +162,7 @@ impl NodeError {
             NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => {
                 "The operation may or may not have completed; it is safe to retry."
             }
+            NodeErrorKind::NotReported(_) => "Nothing was changed on the host.",
             NodeErrorKind::Archive(_) => "Nothing was installed on the host.",
             NodeErrorKind::Failed(ref failure)
                 if matches!(failure.kind(), Kind::UnitFailed | Kind::Deadline) =>
@@ -196,6 +201,7 @@ impl NodeError {
             NodeErrorKind::TooLarge { .. } => "if the host has about 200 clusters or more, move \
                                                some to other hosts. Otherwise, please report this."
                 .to_owned(),
+            NodeErrorKind::NotReported(_) => "use the full login, without read_only.".to_owned(),
             NodeErrorKind::Archive(_) => {
                 "clear the download cache and run the command again.".to_owned()
             }

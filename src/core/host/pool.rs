@@ -27,6 +27,7 @@ use crate::{
     reachability::{Patience, REMEMBERED, Reachability},
     rejections::Rejections,
     relay::Relay,
+    report::Reporter,
     session::{Session, Shared},
 };
 
@@ -351,6 +352,10 @@ impl Connections {
             return Node::over_wire(&target.host, dial.dial(target)?, timing, operator).await;
         }
         let session = Session::open(target, &self.sessions).await?;
+        if target.profile.is_read_only {
+            let reporter = Reporter::new(session, target.user());
+            return Ok(Node::over_reports(&target.host, reporter, timing, self.operator.clone()));
+        }
         let logged_in = started.elapsed();
         let mut launch = Launch {
             host: &target.host,

@@ -66,6 +66,8 @@ pub struct Profile {
     /// Password for sudo; without it sudo must not ask for one.
     pub sudo_password: Option<Secret>,
     pub timing: Timing,
+    /// Whether to run only `etcd-node report`, and upload nothing.
+    pub is_read_only: bool,
 }
 
 impl Profile {
@@ -81,6 +83,7 @@ impl Profile {
             proxy_command: None,
             sudo_password: None,
             timing: Timing::default(),
+            is_read_only: false,
         }
     }
 }

@@ -53,6 +53,8 @@ pub enum Refusal {
     AskedAgain,
     /// More than 64 KiB were printed before the helper was ready.
     Chatty,
+    /// The key can only run `etcd-node report`.
+    ReadOnlyLogin,
     /// It exited with unrecognized output.
     Unknown,
 }
@@ -276,6 +278,10 @@ impl Refusal {
                     "set user to an account on {host} that may use sudo, instead of {user}."
                 ),
             },
+            Self::ReadOnlyLogin => {
+                "to observe with this key, set ETCD_READ_ONLY=true. To apply, use the full login."
+                    .to_owned()
+            }
             Self::Booting => format!("try again when {host} has finished booting."),
             Self::SudoPasswordNeeded => format!(
                 "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) \
@@ -373,6 +379,7 @@ impl fmt::Display for Refusal {
             Self::Booting => "the host is booting or shutting down",
             Self::StrangeShell => "the login shell does not understand the command",
             Self::ExecRefused => "the SSH server refuses to run commands",
+            Self::ReadOnlyLogin => "this key is for the read-only login",
             Self::Killed => "it was killed",
             Self::Silent => "it did not become ready in time",
             Self::AskedAgain => "the host requested it again after the upload",

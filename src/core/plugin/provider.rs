@@ -37,6 +37,10 @@ pub trait Provider: Send + Sync + 'static {
     }
     /// Configures the provider. During a plan, values may be unknown.
     async fn configure(&self, config: Value) -> Problems;
+    /// The error for every creation, update, deletion and action, if the configuration allows none.
+    fn refuses_changes(&self) -> Option<Problem> {
+        None
+    }
     /// Asks running operations to stop at their next safe point. Returns immediately.
     fn stop(&self);
 }

@@ -120,6 +120,12 @@ impl HostError {
         matches!(self, Self::Connect { source, .. } if source.is_wrong_key())
     }
 
+    /// Whether the key of the read-only login was used as a full login.
+    pub fn is_read_only_key(&self) -> bool {
+        let Self::Connect { source, .. } = self else { return false };
+        matches!(**source, host::Error::Start { refusal: host::Refusal::ReadOnlyLogin, .. })
+    }
+
     /// Whether a managed file is corrupt, or too new for this version.
     pub fn is_broken(&self) -> bool {
         self.failed_with(Kind::BrokenFile) || self.failed_with(Kind::NewerFormat)

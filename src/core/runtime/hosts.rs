@@ -10,9 +10,10 @@ use std::{
 use formats::{mutex::held, name::NodeKey};
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use host::{
-    Client, Node, Patience, SshTarget,
-    proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
-    rpc,
+    Client, Node, NodeError, Patience, SshTarget,
+    proto::{
+        Failure, ObserveRequest, ObserveResponse, ReadRbacRequest, ReadRbacResponse, failure::Kind,
+    },
 };
 use model::{Problem, Problems};
 use planning::config::node::{NODES, NodeConfig};
@@ -55,6 +56,7 @@ pub struct Hosts<Context> {
     managed: BTreeSet<NodeKey>,
     /// When each host's transient errors began.
     failing: Mutex<BTreeMap<NodeKey, Instant>>,
+    unreported: Mutex<BTreeMap<NodeKey, String>>,
 }
 
 impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
@@ -113,6 +115,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
             patience: BTreeMap::new(),
             managed,
             failing: Mutex::default(),
+            unreported: Mutex::default(),
         })
     }
 
@@ -166,10 +169,26 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         C: FnOnce(Client) -> F + Send + 'a,
         F: Future<Output = Result<tonic::Response<T>, tonic::Status>> + Send + 'a,
     {
+        self.send(
+            key,
+            name,
+            move |node, limit| async move { node.call_within(limit, name, call).await },
+        )
+    }
+
+    fn send<'a, T: Send + 'a, F>(
+        &'a self,
+        key: &'a NodeKey,
+        name: &'static str,
+        send: impl FnOnce(Node, Duration) -> F + Send + 'a,
+    ) -> BoxFuture<'a, Result<T, HostError>>
+    where
+        F: Future<Output = Result<T, NodeError>> + Send + 'a,
+    {
         Box::pin(async move {
             let node = self.node(key).await?;
             tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
-            let answer = node.call_within(limit(name), name, call).await;
+            let answer = send(node, limit(name)).await;
             if answer.is_ok() {
                 held(&self.failing).remove(key);
             }
@@ -210,7 +229,35 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         key: &NodeKey,
         request: ObserveRequest,
     ) -> Result<ObserveResponse, HostError> {
-        self.call(key, "Observe", rpc!(observe, request)).await
+        let observe = |node: Node, limit| async move { node.observe(limit, request).await };
+        let answer = self.send(key, "Observe", observe).await;
+        if let Err(error) = &answer
+            && self.targets[key].profile.is_read_only
+            && !(error.is_unreachable() || error.is_wrong_key())
+        {
+            held(&self.unreported).insert(key.clone(), error.line());
+        }
+        answer
+    }
+
+    /// The hosts that answer, but have not given the read-only login every observation so far, each
+    /// with the cause.
+    pub fn unreported(&self) -> BTreeMap<NodeKey, String> {
+        held(&self.unreported).clone()
+    }
+
+    /// Reads a cluster's users and roles on one host.
+    pub async fn read_rbac(
+        &self,
+        key: &NodeKey,
+        request: ReadRbacRequest,
+    ) -> Result<ReadRbacResponse, HostError> {
+        self.send(
+            key,
+            "ReadRbac",
+            |node, limit| async move { node.read_rbac(limit, request).await },
+        )
+        .await
     }
 
     /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.

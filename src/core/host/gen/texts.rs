@@ -8,6 +8,72 @@ impl Sent for proto::Failure {
         self.output.make_printable();
     }
 }
+impl Sent for proto::ObserveRequest {
+    fn make_printable(&mut self) {
+        self.files.make_printable();
+        self.units.make_printable();
+        self.certificates.make_printable();
+        self.etcd.make_printable();
+        self.cas.make_printable();
+        self.ports.make_printable();
+        self.users.make_printable();
+        self.owners.make_printable();
+        self.space.make_printable();
+        self.peers.make_printable();
+        self.dials.make_printable();
+        self.reasons.make_printable();
+        self.issuers.make_printable();
+        self.shown.make_printable();
+        self.names.make_printable();
+        self.listeners.make_printable();
+        self.firewall_address.make_printable();
+        self.peer_ports.make_printable();
+        self.listen_on.make_printable();
+        self.progress_of.make_printable();
+    }
+}
+impl Sent for proto::ListenerQuery {
+    fn make_printable(&mut self) {
+        self.owner.make_printable();
+        self.unit.make_printable();
+        self.addresses.make_printable();
+    }
+}
+impl Sent for proto::FileQuery {
+    fn make_printable(&mut self) {
+        self.path.make_printable();
+    }
+}
+impl Sent for proto::CertificateQuery {
+    fn make_printable(&mut self) {
+        self.path.make_printable();
+        self.key_path.make_printable();
+        self.root_path.make_printable();
+        self.root_fingerprint.make_printable();
+    }
+}
+impl Sent for proto::EtcdQuery {
+    fn make_printable(&mut self) {
+        self.endpoint.make_printable();
+        self.ca_path.make_printable();
+        self.certificate_path.make_printable();
+        self.key_path.make_printable();
+        self.server_name.make_printable();
+        self.configuration_path.make_printable();
+        self.former_endpoint.make_printable();
+        self.preferred_stem.make_printable();
+        self.member_certificate_path.make_printable();
+    }
+}
+impl Sent for proto::CaQuery {
+    fn make_printable(&mut self) {
+        self.directory.make_printable();
+        self.urls.make_printable();
+        self.root_fingerprint.make_printable();
+        self.previous_unit.make_printable();
+        self.provisioner.make_printable();
+    }
+}
 impl Sent for proto::ObserveResponse {
     fn make_printable(&mut self) {
         self.host.make_printable();
@@ -416,6 +482,11 @@ impl Sent for proto::CompactResponse {
     fn make_printable(&mut self) {
     }
 }
+impl Sent for proto::ReadRbacRequest {
+    fn make_printable(&mut self) {
+        self.etcd.make_printable();
+    }
+}
 impl Sent for proto::ReadRbacResponse {
     fn make_printable(&mut self) {
         self.users.make_printable();
@@ -593,5 +664,27 @@ impl Sent for proto::build_image_event::Event {
             Self::SizeBytes(value) => value.make_printable(),
             Self::Chunk(value) => value.make_printable(),
         }
+    }
+}
+impl Sent for proto::RecordedCalls {
+    fn make_printable(&mut self) {
+        self.observe.make_printable();
+        self.read_rbac.make_printable();
+    }
+}
+impl Sent for proto::Report {
+    fn make_printable(&mut self) {
+        self.entries.make_printable();
+        self.unreported.make_printable();
+    }
+}
+impl Sent for proto::ReportEntry {
+    fn make_printable(&mut self) {
+        self.written_by.make_printable();
+        self.calls.make_printable();
+        self.facts.make_printable();
+        self.facts_failure.make_printable();
+        self.rbac.make_printable();
+        self.rbac_failure.make_printable();
     }
 }

@@ -85,6 +85,11 @@ impl Session {
         open(hop, profile.bastion.as_ref()).await
     }
 
+    /// Notifies the peer, unless the connection is dead.
+    pub(crate) async fn close(&self) {
+        let _ = self.handle.disconnect(russh::Disconnect::ByApplication, "", "").await;
+    }
+
     /// Whether the peer responds within `limit`. Detects connections that died while this machine
     /// was suspended.
     pub(crate) async fn is_alive(&self, limit: Duration) -> bool {

@@ -2841,6 +2841,44 @@ pub mod build_image_event {
         Chunk(::prost::bytes::Bytes),
     }
 }
+/// The calls that `etcd-node report` makes for one resource. An apply stores it on the host.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RecordedCalls {
+    #[prost(message, optional, tag = "1")]
+    pub observe: ::core::option::Option<ObserveRequest>,
+    /// Only for a cluster that may have users.
+    #[prost(message, optional, tag = "2")]
+    pub read_rbac: ::core::option::Option<ReadRbacRequest>,
+}
+/// The output of `etcd-node report`.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Report {
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<ReportEntry>,
+    /// The owners in the ledger that have no intact record for this login.
+    #[prost(string, repeated, tag = "2")]
+    pub unreported: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportEntry {
+    /// The version of the provider that recorded the calls.
+    #[prost(string, tag = "1")]
+    pub written_by: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub calls: ::core::option::Option<RecordedCalls>,
+    /// Each call has either a response or a failure.
+    #[prost(message, optional, tag = "3")]
+    pub facts: ::core::option::Option<ObserveResponse>,
+    #[prost(message, optional, tag = "4")]
+    pub facts_failure: ::core::option::Option<Failure>,
+    #[prost(message, optional, tag = "5")]
+    pub rbac: ::core::option::Option<ReadRbacResponse>,
+    #[prost(message, optional, tag = "6")]
+    pub rbac_failure: ::core::option::Option<Failure>,
+}
 #[allow(clippy::all)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -62,6 +62,12 @@ pub(super) async fn plan(
 /// completion.
 pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events<Event> {
     let prepared = prepare(rpc, &request.action_type, request.config.as_ref());
+    let prepared = rpc
+        .catalog
+        .provider
+        .object
+        .refuses_changes()
+        .map_or(prepared, |refusal| Err(refusal.into()));
     let (work, name) = (rpc.work(), request.action_type);
     let (progress, messages) = Progress::channel();
     let task = tokio::spawn(async move {

@@ -296,6 +296,7 @@ pub(super) async fn apply(
     request: wire::apply_resource_change::Request,
 ) -> wire::apply_resource_change::Response {
     let prepared = find(rpc, &request.type_name).and_then(|entry| {
+        rpc.catalog.provider.object.refuses_changes().map_or(Ok(()), Err)?;
         let change = Change {
             prior: decode(request.prior_state.as_ref(), &entry.ty)?,
             planned: decode(request.planned_state.as_ref(), &entry.ty)?,

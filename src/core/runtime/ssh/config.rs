@@ -7,6 +7,11 @@ use model::{Attr, AttributeName, Block, List, Model};
 /// The SSH blocks of the provider's configuration.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct SshConfig {
+    /// Whether the SSH settings are those of the [read-only login](guides/read-only-login.md).
+    /// Plans then upload nothing, and no resource can be created, changed or destroyed. Can also be
+    /// set with `ETCD_READ_ONLY`. Default: `false`.
+    #[tf(optional)]
+    pub(super) read_only: Attr<bool>,
     /// SSH settings for all hosts.
     #[tf(block)]
     pub(super) ssh: Attr<DefaultProfile>,

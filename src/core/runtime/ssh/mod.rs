@@ -39,11 +39,13 @@ impl Logins {
     pub fn read(config: &SshConfig, diagnostics: &mut Problems) -> Self {
         let block = config.ssh.or_default().connection;
         let block = block.with_environment(|name| env::var(name).ok());
-        let default = Settings::read(&block, &SshConfig::SSH.into(), diagnostics);
+        let mut default = Settings::read(&block, &SshConfig::SSH.into(), diagnostics);
+        default.is_read_only = config.is_read_only();
         let mut profiles = BTreeMap::new();
         for (index, block) in config.ssh_profile.elements().enumerate() {
             let (path, name) = (SshConfig::SSH_PROFILE.index(index), block.name.or_default());
-            let settings = Settings::read(&block.connection, &path, diagnostics);
+            let mut settings = Settings::read(&block.connection, &path, diagnostics);
+            settings.is_read_only = default.is_read_only;
             if profiles.insert(name.clone(), settings).is_some() {
                 let detail = format!("ssh_profile \"{name}\" is defined more than once.");
                 diagnostics.error(path.member(NamedProfile::NAME), "Duplicate SSH profile", detail);
@@ -111,9 +113,23 @@ impl Logins {
         })
     }
 
+    pub fn is_read_only(&self) -> bool {
+        self.default.is_read_only
+    }
+
     pub fn any_trusts_first_use(&self) -> bool {
         let mut all = std::iter::once(&self.default).chain(self.profiles.values());
         all.any(|settings| settings.trusts_first_use)
+    }
+}
+
+impl SshConfig {
+    /// It is a protection, so an invalid value of the variable turns it on.
+    pub fn is_read_only(&self) -> bool {
+        self.read_only.cloned().unwrap_or_else(|| {
+            let value = env::var_os("ETCD_READ_ONLY").unwrap_or_default();
+            !["", "false", "0", "no", "off"].iter().any(|off| value.eq_ignore_ascii_case(off))
+        })
     }
 }
 

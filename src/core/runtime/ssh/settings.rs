@@ -45,6 +45,7 @@ pub struct Settings {
     proxy_command: Option<String>,
     config: Option<ConfigFile>,
     pub(super) trusts_first_use: bool,
+    pub(super) is_read_only: bool,
 }
 
 /// The settings that hosts and jump hosts have in common.
@@ -123,6 +124,7 @@ impl Settings {
             proxy_command: proxy_command.map(str::to_owned),
             config: config.map(|file| ConfigFile::new(at_home(file))),
             trusts_first_use: block.trust_on_first_use.is_true(),
+            is_read_only: false,
         }
     }
 
@@ -143,6 +145,7 @@ impl Settings {
             block.config_file = "~/.ssh/config".into();
         }
         let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Problems::new());
+        settings.is_read_only = SshConfig::default().is_read_only();
         if let Some(config) = &settings.config {
             config.text()?;
         }
@@ -182,6 +185,7 @@ impl Settings {
             route.map_err(|why| bad(NodeConfig::HOST, why))?;
         profile.identities = self.login.identities(&config);
         profile.known_hosts = self.login.known_hosts(&config);
+        profile.is_read_only = self.is_read_only;
         profile.host_key_alias = config.host_key_alias;
         profile.sudo_password.clone_from(&self.sudo_password);
         if let Some(limit) = self.connect_timeout.or(config.connect_timeout) {

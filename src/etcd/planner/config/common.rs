@@ -27,6 +27,10 @@ pub struct Common {
     /// Its files and units stay on a skipped host. Default: `false`.
     #[tf(optional, may_be_unknown)]
     pub forget_unreachable: Attr<bool>,
+    /// An existing user of the hosts who may observe the {noun} through the [read-only
+    /// login](../guides/read-only-login.md). By default, only root may.
+    #[tf(optional)]
+    pub read_only_user: Attr<String>,
     #[tf(flatten)]
     pub reports: Reports,
     /// The [problems](../guides/problems.md) that neither `drift` nor `status` shows, such as a

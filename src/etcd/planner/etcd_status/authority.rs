@@ -41,7 +41,8 @@ pub struct Authority {
 pub struct Standby {
     pub node: String,
     pub host: String,
-    /// `ready`, `unreachable`, or `unusable` if it lacks working keys.
+    /// `ready`, `unreachable`, or `unusable` if it lacks working keys. With the read-only login,
+    /// also `unknown`.
     pub state: &'static str,
 }
 

@@ -16,7 +16,7 @@ use crate::{
         identity::{consent_if_rebuilt, name_unknown},
         machines::Machines,
         on_hosts::{OnHosts, View, check_departures, departures, leave_command, titled},
-        timer_helper,
+        read_only, timer_helper,
     },
     observation::observed::Observed,
 };
@@ -174,6 +174,8 @@ impl<D: OnHosts> Update<D> {
         let place = if view.leaves_first() { 0 } else { steps.len() };
         steps.splice(place..place, departures(view));
         steps.splice(0..0, timer_helper::step(&view.desired, &view.observed));
+        let has_login_drift = !read_only::drift(&view.desired, &view.observed).is_empty();
+        steps.extend(read_only::step(&self.prior, &self.configured, has_login_drift));
 
         let what = titled::<D>(view.desired.name().as_str());
         let are_steps_open = !self.machines.pending.is_empty();

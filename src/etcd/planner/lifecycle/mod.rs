@@ -11,6 +11,7 @@ pub mod identity;
 pub mod machines;
 pub mod meaning;
 pub mod on_hosts;
+pub mod read_only;
 pub mod state_age;
 pub(crate) mod step;
 pub mod symptoms;

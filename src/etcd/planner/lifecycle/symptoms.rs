@@ -8,7 +8,7 @@ use crate::{
         check::Stage,
         clock,
         on_hosts::{OnHosts, View},
-        timer_helper,
+        read_only, timer_helper,
     },
     observation::observed::Observed,
     symptom::{Kind, Place, Symptom, sorted},
@@ -47,6 +47,8 @@ pub(crate) fn all<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> 
     found.extend(desired.rated_drift(observed));
     let of_helpers = timer_helper::drift(desired, observed).into_iter();
     found.extend(of_helpers.map(|sentence| Symptom::repairable(Kind::OutdatedHelper, sentence)));
+    let of_login = read_only::drift(desired, observed).into_iter();
+    found.extend(of_login.map(|sentence| Symptom::repairable(Kind::Drift, sentence)));
     let errors = D::check(Stage::Read, &View::of(desired.clone(), observed.clone())).errors();
     found.extend(errors.0.into_iter().map(|error| {
         Symptom::new(Kind::Unmanageable, error.summary).detail(error.cause).hint(error.hint)

@@ -8,7 +8,10 @@ use crate::{
         item::Item,
         rendered_file::{RenderedFile, sha256},
     },
-    lifecycle::on_hosts::{OnHosts, View},
+    lifecycle::{
+        on_hosts::{OnHosts, View},
+        read_only,
+    },
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts, Installation},
@@ -76,9 +79,10 @@ impl Repair {
     }
 }
 
-/// The resource's own drift, and that of its helpers.
+/// The resource's own drift, and that of its helpers and its read-only login.
 pub fn all_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {
-    [desired.drift(observed), drift(desired, observed)].concat()
+    [desired.drift(observed), drift(desired, observed), read_only::drift(desired, observed)]
+        .concat()
 }
 
 pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {

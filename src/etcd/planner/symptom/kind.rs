@@ -122,6 +122,10 @@ kinds! {
         "The members run, but cannot be queried",
         "Correct the other problems of the cluster first.",
         NoRule("It concerns the provider's access, which Prometheus does not use.");
+    NotReported(Unknown, Status):
+        "The read-only login cannot observe a resource",
+        "Check that login, set read_only_user on the resource, and apply with the full login.",
+        NoRule("It concerns the provider's access, which Prometheus does not use.");
     NothingFound(Unknown, Commands):
         "No cluster or CA was found",
         "Check --state and --host.",

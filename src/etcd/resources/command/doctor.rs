@@ -16,6 +16,9 @@ use super::{
 use crate::etcd_status::{Depth, Survey};
 
 pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
+    if runtime::ssh::SshConfig::default().is_read_only() {
+        return Err("doctor needs the full login. Unset ETCD_READ_ONLY, or run `status`".into());
+    }
     let name = &arguments.cluster;
     let scope = scope(&arguments.sources)?;
     let access = host_access(&arguments.login)?;

@@ -21,7 +21,7 @@ mod work;
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use host::proto::ObserveRequest;
+use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Attr, Problems};
 use planner::{
     etcd_cluster::{
@@ -154,6 +154,10 @@ impl Kind for EtcdCluster {
             Stage::Departure => observe::drain(desired, key),
             _ => observe::request(desired, key),
         }
+    }
+
+    fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls {
+        observe::recorded_calls(desired, key)
     }
 
     async fn observe(

@@ -84,8 +84,7 @@ impl Members {
                 continue;
             };
             let request = ReadRbacRequest { etcd: Some(query) };
-            let call = self.hosts.call(key, "ReadRbac", rpc!(read_rbac, request));
-            match call.await {
+            match self.hosts.read_rbac(key, request).await {
                 Ok(response) => return Ok((key, observed(response))),
                 Err(error) => failure = error,
             }

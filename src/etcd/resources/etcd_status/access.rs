@@ -8,9 +8,8 @@ use std::{
 
 use futures::future::join_all;
 use host::{
-    Client, Patience, Pool, SshTarget,
+    Node, NodeError, Patience, Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
-    rpc,
 };
 use model::Problem;
 use planner::{
@@ -18,7 +17,6 @@ use planner::{
     etcd_status::{Kind, Symptom},
 };
 use runtime::diagnostics::chain;
-use tonic::{Response, Status};
 
 use crate::context::Context;
 
@@ -29,7 +27,21 @@ const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
 type Route = dyn Fn(&NodeConfig) -> Result<SshTarget, Problem> + Send + Sync;
 
 /// The response of a host, or the reason why it is unreachable.
-pub(super) type HostResult = Result<ObserveResponse, String>;
+pub(super) type HostResult = Result<ObserveResponse, Unobserved>;
+
+/// Why a call has no response.
+#[derive(Clone, Debug)]
+pub(crate) struct Unobserved {
+    pub(crate) reason: String,
+    /// Whether the host answers, and the read-only login lacks what it needs there.
+    pub(super) is_unreported: bool,
+}
+
+impl From<String> for Unobserved {
+    fn from(reason: String) -> Self {
+        Self { reason, is_unreported: false }
+    }
+}
 
 pub(super) type HostResults = HashMap<SshTarget, HostResult>;
 
@@ -60,7 +72,7 @@ impl HostAccess {
     /// One problem for each of `hosts` that failed in `results`.
     pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Symptom> {
         let problem = |node: &NodeConfig| {
-            let reason = self.reachable_target(node, results).err()?;
+            let reason = self.reachable_target(node, results).err()?.reason;
             let sentence = format!("{} is unreachable: {reason}", node.host);
             Some(Symptom::new(Kind::HostsUnreachable, sentence))
         };
@@ -72,7 +84,7 @@ impl HostAccess {
         &self,
         node: &NodeConfig,
         results: &HostResults,
-    ) -> Result<SshTarget, String> {
+    ) -> Result<SshTarget, Unobserved> {
         let target = (self.route)(node).map_err(|bad| bad.cause)?;
         match results.get(&target) {
             Some(Err(reason)) => Err(reason.clone()),
@@ -96,49 +108,56 @@ impl HostAccess {
     }
 
     pub(crate) async fn observe(&self, target: &SshTarget, request: ObserveRequest) -> HostResult {
-        self.call(target, "Observe", rpc!(observe, request)).await
+        self.call(target, |node| async move { node.observe(self.timeout, request).await }).await
     }
 
     /// Makes a call on one node after another until it succeeds. `None` if there is no node.
-    pub(super) async fn call_any<T, F: Future<Output = Result<Response<T>, Status>>>(
+    pub(super) async fn call_any<T, F: Future<Output = Result<T, NodeError>>>(
         &self,
-        name: &'static str,
-        calls: Vec<(&NodeConfig, impl FnOnce(Client) -> F)>,
+        calls: Vec<(&NodeConfig, impl FnOnce(Node) -> F)>,
     ) -> Option<Result<T, String>> {
         let mut result = None;
         for (node, call) in calls {
             let Ok(target) = (self.route)(node) else { continue };
-            if result.insert(self.call(&target, name, call).await).is_ok() {
+            if result.insert(self.call(&target, call).await.map_err(|error| error.reason)).is_ok() {
                 break;
             }
         }
         result
     }
 
-    async fn call<T, F: Future<Output = Result<Response<T>, Status>>>(
+    async fn call<T, F: Future<Output = Result<T, NodeError>>>(
         &self,
         target: &SshTarget,
-        name: &'static str,
-        call: impl FnOnce(Client) -> F,
-    ) -> Result<T, String> {
+        call: impl FnOnce(Node) -> F,
+    ) -> Result<T, Unobserved> {
+        let failed = |reason, is_down: bool| Unobserved {
+            reason,
+            is_unreported: target.profile.is_read_only && !is_down,
+        };
         let call = async {
             let node = self.pool.reach(target, self.patience).await;
-            let node = node.map_err(|error| connection_failure(&error, self.login_hint))?;
-            let response = node.call_within(self.timeout, name, call);
-            response.await.map_err(|error| error.to_string())
+            let node = node.map_err(|error| {
+                failed(connection_failure(&error, self.login_hint), error.is_unreachable())
+            })?;
+            call(node).await.map_err(|error| failed(error.to_string(), error.is_lost()))
         };
         let result = tokio::time::timeout(self.timeout, call).await;
         result.unwrap_or_else(|_| {
             let banner = self.pool.pending_banner(target);
-            Err(format!("no response within {} s{banner}", self.timeout.as_secs()))
+            Err(format!("no response within {} s{banner}", self.timeout.as_secs()).into())
         })
     }
 }
 
 /// Why a host is unreachable. An unknown key gets its hint, because the user needs the line in it.
 fn connection_failure(error: &host::Error, login_hint: &str) -> String {
-    let is_login = matches!(error, host::Error::Login { .. });
-    match error.unknown_key_hint().or_else(|| is_login.then(|| login_hint.to_owned())) {
+    let hint = match error {
+        host::Error::Login { .. } => Some(login_hint.to_owned()),
+        host::Error::Start { refusal: host::Refusal::ReadOnlyLogin, .. } => Some(error.hint()),
+        _ => error.unknown_key_hint(),
+    };
+    match hint {
         Some(hint) => format!("{}. Hint: {hint}", chain(error)),
         None => chain(error),
     }

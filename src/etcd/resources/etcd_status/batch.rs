@@ -15,6 +15,9 @@ pub(super) struct Part {
 
 /// Merges the requests. An item that several resources need is requested once.
 pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
+    if let [only] = parts {
+        return only.request.clone();
+    }
     let mut merged = ObserveRequest::default();
     for ObserveRequest {
         files,

@@ -1,6 +1,7 @@
 //! Completes the status of what belongs to a cluster with calls that follow the observation.
 
 use host::{
+    Node,
     proto::{ListBackupsRequest, ReadRbacRequest},
     rpc,
 };
@@ -31,11 +32,13 @@ pub(super) async fn schedule(
     let schedule = desired.name.to_string();
     let request = &ListBackupsRequest { schedule, in_bucket: true, limit: LISTED_BACKUPS };
     let keys = desired.nodes.keys().filter(|key| lists && observed.host(key).is_some());
-    let calls =
-        keys.map(|key| (&resource.nodes[key.as_str()], rpc!(list_backups, request.clone())));
+    let list = |node: Node| async move {
+        node.call("ListBackups", rpc!(list_backups, request.clone())).await
+    };
+    let calls = keys.map(|key| (&resource.nodes[key.as_str()], list));
     let calls = calls.collect();
     let listing = access
-        .call_any("ListBackups", calls)
+        .call_any(calls)
         .await
         .map(|response| Ok(response?.latest.into_iter().map(|backup| backup.path).collect()));
     Dependent::backup_schedule(desired, observed, listing.as_ref())
@@ -59,9 +62,10 @@ pub(super) async fn users(
     let calls = cluster.nodes.keys().filter(|key| observed.is_healthy(key)).map(|key| {
         let request =
             ReadRbacRequest { etcd: resource.request(key, Depth::Status).etcd.into_iter().next() };
-        (&resource.nodes[key.as_str()], rpc!(read_rbac, request))
+        let read = |node: Node| async move { node.read_rbac(access.timeout, request).await };
+        (&resource.nodes[key.as_str()], read)
     });
     let calls = calls.collect();
-    let response = access.call_any("ReadRbac", calls).await;
+    let response = access.call_any(calls).await;
     Some(Dependent::users(configured, response.map(|response| response.map(rules))))
 }

@@ -14,6 +14,7 @@ use planner::{
     etcd_status::{
         Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, Timestamp, diagnose,
     },
+    lifecycle::read_only,
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -22,7 +23,7 @@ use planner::{
 };
 
 use super::{
-    access::{HostAccess, HostResults},
+    access::{HostAccess, HostResults, Unobserved},
     batch::{self, Part},
     dependent,
     resource::{Depth, Desired, Resource, Scope},
@@ -41,6 +42,8 @@ pub(crate) struct Survey {
     /// Each with the ID of its cluster.
     dependents: Vec<(String, Dependent)>,
     unreachable_hosts: Vec<Symptom>,
+    /// The only problem of each resource that the read-only login has not observed, by its index.
+    unknown: BTreeMap<usize, Symptom>,
     /// The latest steps of applies, oldest first.
     pub(crate) recent_steps: Vec<String>,
 }
@@ -62,14 +65,20 @@ impl Survey {
             }
         }
         resources.extend(additional_resources(scope, &ledgers));
-        let observed = observe(access, &resources, &ledgers, depth).await;
+        let (observed, unknown) = observe(access, &resources, &ledgers, depth).await;
         let resources: Vec<_> = resources.into_iter().zip(observed).collect();
-        let dependents: Vec<_> =
-            resources.iter().map(|one| dependent_of(access, scope, one, depth)).collect();
+        let dependents: Vec<_> = resources
+            .iter()
+            .enumerate()
+            .map(|(index, one)| dependent_of(access, scope, one, unknown.get(&index), depth))
+            .collect();
+        let mut unreachable_hosts = access.unreachable(&scope.hosts, &ledgers);
+        unreachable_hosts.extend(hidden_owners(scope, &ledgers));
         Self {
             dependents: join_all(dependents).await.into_iter().flatten().collect(),
             resources,
-            unreachable_hosts: access.unreachable(&scope.hosts, &ledgers),
+            unreachable_hosts,
+            unknown,
             recent_steps: recent_steps(&ledgers),
         }
     }
@@ -77,17 +86,25 @@ impl Survey {
     /// Builds the status report.
     pub(crate) fn fleet(&self) -> Fleet {
         let (mut clusters, mut authorities) = (Vec::new(), Vec::new());
-        for (resource, observed) in &self.resources {
+        for (index, (resource, observed)) in self.resources.iter().enumerate() {
+            let unknown = self.unknown.get(&index).map(|one| (one.health, vec![one.clone()]));
             match &resource.desired {
                 Desired::Cluster(desired) => {
-                    clusters.push(Cluster::new(desired, observed, &self.dependents(&desired.id)));
+                    let found = Cluster::new(desired, observed, &self.dependents(&desired.id));
+                    let (health, problems) = unknown.unwrap_or((found.health, found.problems));
+                    clusters.push(Cluster { health, problems, ..found });
                 }
                 Desired::Authority(desired) => {
                     let id =
                         ca_subject(&desired.issuer()).and_then(|(_, id)| id).unwrap_or_default();
                     let backups =
                         self.dependents(&id).into_iter().filter_map(|one| one.backup).collect();
-                    authorities.push(Authority { backups, ..Authority::new(desired, observed) });
+                    let mut found = Authority { backups, ..Authority::new(desired, observed) };
+                    if let Some(unknown) = unknown {
+                        (found.health, found.problems) = unknown;
+                        found.standbys.iter_mut().for_each(|standby| standby.state = "unknown");
+                    }
+                    authorities.push(found);
                 }
                 Desired::Schedule(_) | Desired::Client(_) => {}
             }
@@ -150,12 +167,17 @@ async fn dependent_of(
     access: &HostAccess,
     scope: &Scope,
     found: &(Resource, Observed),
+    unknown: Option<&Symptom>,
     depth: Depth<'_>,
 ) -> Option<(String, Dependent)> {
     let (resource, observed) = found;
     let id = resource.cluster_id()?;
     let dependent = match &resource.desired {
         Desired::Authority(_) => return None,
+        _ if unknown.is_some() => {
+            let problems = vec![unknown?.prefixed(&resource.identity().0)];
+            Dependent { problems, ..Dependent::default() }
+        }
         Desired::Client(desired) => Dependent::client_certificate(desired, observed),
         Desired::Schedule(desired) => dependent::schedule(access, found, desired, depth).await,
         Desired::Cluster(desired) => {
@@ -163,6 +185,17 @@ async fn dependent_of(
         }
     };
     Some((id.to_owned(), dependent))
+}
+
+/// The resources on named hosts of which the read-only login sees only the name.
+fn hidden_owners(scope: &Scope, ledgers: &HostResults) -> Vec<Symptom> {
+    let owners = ledgers.values().flatten().flat_map(|host| &host.owners);
+    let hidden = owners.filter(|one| one.id.is_empty() && !scope.hosts.is_empty());
+    let names: BTreeSet<_> = hidden.map(|one| &one.owner).collect();
+    let symptom = |name| {
+        Symptom::new(Kind::NotReported, format!("{name} is not recorded for this read-only login"))
+    };
+    names.into_iter().map(symptom).collect()
 }
 
 /// Takes a resource's settings from its hosts, once they all record the same ones.
@@ -218,9 +251,9 @@ async fn observe(
     resources: &[Resource],
     ledgers: &HostResults,
     depth: Depth<'_>,
-) -> Vec<Observed> {
-    let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
-    let mut parts: HashMap<SshTarget, Vec<Part>> = HashMap::new();
+) -> (Vec<Observed>, BTreeMap<usize, Symptom>) {
+    let mut results = vec![BTreeMap::new(); resources.len()];
+    let mut parts: HashMap<(SshTarget, Option<usize>), Vec<Part>> = HashMap::new();
     for (index, resource) in resources.iter().enumerate() {
         // A dial to an unreachable node shows nothing new, and would take its whole timeout.
         let dead =
@@ -238,30 +271,57 @@ async fn observe(
             };
             match access.reachable_target(node, ledgers) {
                 Ok(target) => {
-                    let mut request = resource.request(&key, depth);
+                    let mut request = facts::with_records(resource.request(&key, depth));
                     request.dials.retain(|dial| !dial.rsplit_once(':').is_some_and(is_dead));
-                    parts.entry(target).or_default().push(Part { resource: index, key, request });
+                    // A report answers each resource's request on its own.
+                    let batch = target.profile.is_read_only.then_some(index);
+                    parts.entry((target, batch)).or_default().push(Part {
+                        resource: index,
+                        key,
+                        request,
+                    });
                 }
                 Err(reason) => {
-                    facts[index].insert(key, Fact::Unknown(reason));
+                    results[index].insert(key, Err(reason));
                 }
             }
         }
     }
     let started_ms = now_ms();
-    let calls = parts.into_iter().map(|(target, parts)| async move {
+    let calls = parts.into_iter().map(|((target, _), parts)| async move {
         let result = access.observe(&target, batch::merge(&parts)).await;
         batch::split(parts, result)
     });
     for (part, result) in join_all(calls).await.into_iter().flatten() {
         let (owner, _) = resources[part.resource].identity();
-        let fact = match result {
-            Ok(response) => Fact::Known(facts::from_response(response, &owner)),
-            Err(reason) => Fact::Unknown(reason),
-        };
-        facts[part.resource].insert(part.key, fact);
+        results[part.resource]
+            .insert(part.key, result.map(|response| facts::from_response(response, &owner)));
     }
-    facts.into_iter().map(|facts| Observed::during(facts, started_ms..=now_ms())).collect()
+    let (mut observed, mut unknown) = (Vec::new(), BTreeMap::new());
+    for (index, (resource, results)) in resources.iter().zip(results).enumerate() {
+        let (facts, symptom) = to_facts(resource, results);
+        observed.push(Observed::during(facts, started_ms..=now_ms()));
+        unknown.extend(symptom.map(|symptom| (index, symptom)));
+    }
+    (observed, unknown)
+}
+
+/// See [`read_only::unknown`].
+fn to_facts(
+    resource: &Resource,
+    results: BTreeMap<NodeKey, Result<HostFacts, Unobserved>>,
+) -> (facts::Facts, Option<Symptom>) {
+    let unreported = results.iter().filter_map(|(key, result)| {
+        let error = result.as_ref().err().filter(|error| error.is_unreported)?;
+        Some((key.clone(), error.reason.clone()))
+    });
+    let unknown =
+        read_only::unknown(&unreported.collect(), |key| &resource.nodes[key.as_str()].host);
+    let fact = |result: Result<_, Unobserved>| match &unknown {
+        Some(symptom) => Fact::Unknown(symptom.sentence.clone()),
+        None => result.map_or_else(|error| Fact::Unknown(error.reason), Fact::Known),
+    };
+    (results.into_iter().map(|(key, result)| (key, fact(result))).collect(), unknown)
 }
 
 fn recent_steps(ledgers: &HostResults) -> Vec<String> {

@@ -14,6 +14,7 @@ mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
+mod read_only;
 mod reservation;
 mod resume;
 mod settings;
@@ -25,7 +26,7 @@ mod update;
 use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use host::proto::ObserveRequest;
+use host::proto::{ObserveRequest, RecordedCalls};
 use model::{Model, Problems, Schema};
 use planner::{
     consent::Consent,
@@ -129,6 +130,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
 
     /// The observation request for a node's host.
     fn request(desired: &Self::Desired, key: &NodeKey, stage: Stage) -> ObserveRequest;
+
+    /// The calls that the read-only login makes on a node's host.
+    fn recorded_calls(desired: &Self::Desired, key: &NodeKey) -> RecordedCalls {
+        RecordedCalls { observe: Some(Self::request(desired, key, Stage::Read)), read_rbac: None }
+    }
 
     /// Observes all hosts concurrently.
     async fn observe(
@@ -310,8 +316,13 @@ pub(crate) async fn observe_all<K: Kind>(
     Ok((Observed::of(facts), failure))
 }
 
-/// Adds what the apply has learned about the link to the hosts.
-fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
+/// Completes an apply, and adds what it has learned about the link to the hosts.
+async fn finish<K: Kind>(
+    setup: &Setup,
+    change: &Change<K::Config>,
+    mut outcome: Outcome<K::Config>,
+) -> Outcome<K::Config> {
+    read_only::record::<K>(setup, change, &mut outcome).await;
     if let Setup::Ready(context) = setup {
         outcome.diagnostics.extend(context.downloads.slow_uploads.warn());
     }
@@ -389,6 +400,7 @@ impl<K: Kind> Resource<K::Config> for HostResource<K> {
         diagnostics.extend(K::check(config, &archives));
         diagnostics.extend(K::check_configuration(config));
         diagnostics.extend(config.common().timeouts.check());
+        diagnostics.extend(planner::lifecycle::read_only::check(config.common()));
         diagnostics
     }
 
@@ -407,12 +419,12 @@ impl<K: Kind> Resource<K::Config> for HostResource<K> {
 
     async fn create(&self, change: Change<K::Config>) -> Outcome<K::Config> {
         let setup = self.shared.get();
-        with_advice(&setup, create::create::<K>(&setup, change).await)
+        finish::<K>(&setup, &change, create::create::<K>(&setup, change.clone()).await).await
     }
 
     async fn update(&self, change: Change<K::Config>) -> Outcome<K::Config> {
         let setup = self.shared.get();
-        with_advice(&setup, update::update::<K>(&setup, change).await)
+        finish::<K>(&setup, &change, update::update::<K>(&setup, change.clone()).await).await
     }
 
     async fn delete(&self, current: Current<K::Config>) -> Outcome<K::Config> {

@@ -40,7 +40,8 @@ pub(crate) async fn probe(
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let target = hosts.target(key);
-        if error.is_wrong_key() || !hosts.context().is_preview(target) {
+        let is_optional = target.profile.is_read_only || hosts.context().is_preview(target);
+        if error.is_wrong_key() || !is_optional {
             errors.push((
                 &*target.host,
                 error.problem(format!("Cannot manage host {}", target.host)),
@@ -118,7 +119,8 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
                 .extend(warning.map(|one| (host, one.at(NODES.key(key.as_str())).with_hint(hint))));
             continue;
         };
-        let (is_broken, is_wrong_key) = (error.is_broken(), error.is_wrong_key());
+        let (is_broken, is_wrong_key) =
+            (error.is_broken() || error.is_read_only_key(), error.is_wrong_key());
         let mut diagnostic = error.problem(if is_wrong_key {
             format!("{what}: host {host} of node \"{key}\" presented an unexpected host key")
         } else if is_broken {

@@ -1,12 +1,13 @@
 //! Refreshes a resource.
 
 use formats::mutex::held;
-use model::{Attr, Path};
+use model::{Attr, Path, Problem, Problems};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts, View},
+        read_only::unknown,
     },
     observation::{facts::Fact, observed::Observed},
 };
@@ -15,13 +16,13 @@ use tf_plugin::provider::{Current, Outcome};
 
 use super::{
     Event, Kind, Observer, Target, deletion::is_protected, generation, identity::present,
-    observe::warn_unobserved, record, reservation, settings::Hosted as _, titled,
+    observe::warn_unobserved, read_only, record, reservation, settings::Hosted as _, titled,
 };
 use crate::{clock::now_ms, context::Setup, remote::session};
 
 pub(super) async fn read<K: Kind>(
     setup: &Setup,
-    current: Current<K::Config>,
+    mut current: Current<K::Config>,
 ) -> Outcome<K::Config> {
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
@@ -38,11 +39,19 @@ pub(super) async fn read<K: Kind>(
     let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
     let period_ms = started_ms..=now_ms();
+    let what = titled::<K::Desired>(desired.name().as_str());
+    if let Some(symptom) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
+        current.state.common_mut().reports.status = format!("unknown: {}", symptom.sentence).into();
+        let detail = format!("{what}: {}. The plan uses its last known state.", symptom.sentence);
+        let warning =
+            Problem::warning("Drift and health are unknown", detail).with_hint(symptom.remedy());
+        return Outcome::unchanged(current, Problems::from(warning));
+    }
+    read_only::compare::<K>(&current.state, desired, &mut facts);
     // The next apply resumes an unfinished recovery from its journal.
     if facts.values().filter_map(Fact::known).any(|host| desired.is_on(host)) {
         session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     }
-    let what = titled::<K::Desired>(desired.name().as_str());
     let before = Observed::stored(&current.private);
     let mut view =
         View::of(desired.clone(), Observed::during(facts, period_ms).remembering(&before));

@@ -12,13 +12,17 @@ use formats::{
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
-use planner::observation::facts::{
-    AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact, FileFact,
-    FileKind, Firewall, HostFacts, Installation, JournalFact, MemberFact, MemberHealth, Override,
-    OwnerFact, PortConflict, PortFact, PreviousCa, Process, SpaceFact, TlsFault, UnitFact,
-};
 use planner::observation::generation::Generation;
 pub(crate) use planner::observation::observed::Facts;
+use planner::{
+    lifecycle::read_only::{self, LoginFiles},
+    observation::facts::{
+        AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact,
+        FileFact, FileKind, Firewall, HostFacts, Installation, JournalFact, MemberFact,
+        MemberHealth, Override, OwnerFact, PortConflict, PortFact, PreviousCa, Process, SpaceFact,
+        TlsFault, UnitFact,
+    },
+};
 
 use crate::{download::Architecture, x509::root_certificate};
 
@@ -35,14 +39,16 @@ pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
 
 /// The facts of one host that concern `owner`.
 pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostFacts {
-    let generation = response.files.pop_if(|file| file.path == Generation::path(owner));
+    let generation =
+        response.files.extract_if(.., |file| file.path == Generation::path(owner)).next();
     let dials = dials(&response);
     let host = response.host.unwrap_or_default();
     let absent = response.files.iter().filter(|file| file.kind() == Kind::Absent);
     let deleted = absent.filter(|file| !file.owner.is_empty()).map(|file| file.path.clone());
     let entry = response.owners.into_iter().find(|fact| fact.owner == owner);
     let users = || response.users.iter().filter(|user| user.present);
-    HostFacts {
+    let mut facts = HostFacts {
+        read_only_login: LoginFiles::default(),
         architecture: host.architecture,
         init: host.init,
         systemd_version: host.systemd_version,
@@ -118,7 +124,20 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
                 held_address: Some(conflict.held_address).filter(|address| !address.is_empty()),
             })
             .collect(),
+    };
+    facts.read_only_login = LoginFiles::take(&mut facts, owner);
+    facts
+}
+
+/// Adds the files that every resource has, to a request that names one.
+pub(crate) fn with_records(mut request: proto::ObserveRequest) -> proto::ObserveRequest {
+    if let [owner] = &request.owners[..] {
+        request
+            .files
+            .extend(read_only::paths(owner).map(|path| proto::FileQuery { path, content: false }));
+        request.files.push(proto::FileQuery { path: Generation::path(owner), content: true });
     }
+    request
 }
 
 pub(crate) fn dials(response: &ObserveResponse) -> BTreeMap<String, Dial> {

@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::ObserveRequest;
-use planner::{
-    name::NodeKey,
-    observation::{facts::Fact, generation::Generation},
-};
+use planner::{name::NodeKey, observation::facts::Fact};
 use runtime::diagnostics::HostError;
 
 use super::facts::{self, Facts};
@@ -24,10 +21,7 @@ pub(crate) async fn observe_hosts(
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> (Facts, Vec<HostError>) {
     let queries = hosts.keys().map(|key| {
-        let mut request = request(key);
-        if request.owners == [owner] {
-            request.files.extend(facts::file_request(&Generation::path(owner), true).files);
-        }
+        let request = facts::with_records(request(key));
         async move {
             let result = tokio::time::timeout(limit, hosts.observe(key, request)).await;
             (key.clone(), result)

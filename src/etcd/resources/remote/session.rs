@@ -109,6 +109,10 @@ pub(crate) async fn clear(
 
 /// Removes the journal entries of a creation whose resource is now in a state.
 pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &str) {
+    if hosts.context().logins.is_read_only() {
+        // The next refresh with the full login removes them.
+        *facts = without_journal(std::mem::take(facts), id);
+    }
     let claims = facts.iter_mut().filter_map(|(key, fact)| match fact {
         Fact::Known(host) if host.journal.as_ref().is_some_and(|journal| journal.id == id) => {
             Some((key, host))

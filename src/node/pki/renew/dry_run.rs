@@ -62,10 +62,14 @@ impl DryRun {
 }
 
 /// Renews the certificate and discards the result.
-async fn attempt(root: &Root, request: &Request) -> Result<(), String> {
+async fn attempt(
+    root: &Root,
+    request: &Request,
+    holder: Option<&'static str>,
+) -> Result<(), String> {
     let request = Request { force: true, ..request.clone() };
     let root = root.clone();
-    let prepared = blocking("renew", move || prepare(&root, &request, "trial"));
+    let prepared = blocking("renew", move || prepare(&root, &request, holder));
     match prepared.await.map_err(|failed| failed.to_string())? {
         Prepared::Due(due) => request_renewal(&due).await.map(|_| ()),
         Prepared::NotDue(_) => Ok(()),
@@ -82,7 +86,7 @@ pub(super) async fn run_if_due(
     if !known.is_due(current, clock::now_ms()) {
         return Ok(String::new());
     }
-    let result = attempt(root, request).await;
+    let result = attempt(root, request, Some("trial")).await;
     let last_run = DryRun {
         format: FORMAT,
         written_by: record::VERSION.to_owned(),
@@ -123,7 +127,9 @@ pub(crate) async fn confirm(root: &Root, fact: &mut CertificateFact) {
         issuer_path: last_run.issuer,
         force: true,
     };
-    if attempt(root, &request).await.is_ok() {
+    // An observation must not hold up an apply. A concurrent reissue only leaves the error as it
+    // is.
+    if attempt(root, &request, None).await.is_ok() {
         fact.renewal_error = Some(String::new());
         fact.renewal_fails_since_ms = 0;
     }

@@ -84,7 +84,7 @@ async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal,
     learn_name(root, &request.issuer_path).await;
     let prepared = blocking("renew", {
         let (root, request, operator) = (root.clone(), request.clone(), operator.to_owned());
-        move || prepare(&root, &request, &operator)
+        move || prepare(&root, &request, Some(&operator))
     });
     let prepared = prepared.await?;
     let due = match prepared {
@@ -156,7 +156,7 @@ enum Prepared {
 
 struct Due {
     /// Serializes the timer and an apply.
-    _lock: Lock,
+    _lock: Option<Lock>,
     place: PathBuf,
     key_place: PathBuf,
     before: CertificateFact,
@@ -165,10 +165,13 @@ struct Due {
     urls: Vec<String>,
 }
 
-fn prepare(root: &Root, request: &Request, operator: &str) -> Result<Prepared, Failed> {
+/// Without `operator`, it takes no lock.
+fn prepare(root: &Root, request: &Request, operator: Option<&str>) -> Result<Prepared, Failed> {
     let Request { path, key_path, issuer_path, force } = request;
     let (place, key_place) = (root.checked_path(path)?, root.checked_path(key_path)?);
-    let lock = lock::take(root, &certificate::lock_name(path), operator, lock::CERTIFICATE_WAIT)?;
+    let take =
+        |holder| lock::take(root, &certificate::lock_name(path), holder, lock::CERTIFICATE_WAIT);
+    let lock = operator.map(take).transpose()?;
     let present = x509::fact(root, path, key_path);
     if !present.present || !present.error.is_empty() || !present.key_matches {
         let why = match present.error.as_str() {

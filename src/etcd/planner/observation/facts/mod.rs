@@ -19,6 +19,8 @@ pub use formats::etcd::health::MemberHealth;
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
+use crate::lifecycle::read_only::LoginFiles;
+
 pub use check_result::CheckResult;
 pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
 pub use file::{FileFact, FileKind, SpaceFact};
@@ -66,6 +68,8 @@ pub struct HostFacts {
     /// `None` in facts from older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installation: Option<Installation>,
+    #[serde(default, skip_serializing_if = "LoginFiles::is_current")]
+    pub read_only_login: LoginFiles,
     /// Units by name.
     pub units: BTreeMap<String, UnitFact>,
     /// Certificates by path.

@@ -5,7 +5,10 @@ mod old_members;
 use std::{net::SocketAddr, time::Duration};
 
 use futures::future::join_all;
-use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest};
+use host::proto::{
+    CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest, ReadRbacRequest,
+    RecordedCalls,
+};
 use planner::{
     config::address,
     etcd_cluster::{
@@ -26,7 +29,7 @@ use tokio::time::{Instant, sleep};
 pub(super) use old_members::{add_old_members, old_member};
 
 use crate::remote::{
-    facts::{Facts, from_response},
+    facts::{Facts, from_response, with_records},
     hosts::{Hosts, observe_hosts},
 };
 
@@ -165,7 +168,8 @@ async fn of_nodes(
         request.files.extend(data(&observed.located(desired, key), key));
         let (key, owner) = (key.clone(), &owner);
         async move {
-            let response = tokio::time::timeout(limit, hosts.observe(&key, request)).await;
+            let response =
+                tokio::time::timeout(limit, hosts.observe(&key, with_records(request))).await;
             Some(Fact::Known(from_response(response.ok()?.ok()?, owner)))
         }
     };
@@ -222,6 +226,18 @@ async fn add_members_in_rotation(
         }
     }
     observed.hosts
+}
+
+/// The first round of [`refresh`], and what an `etcd_rbac` reads.
+pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls {
+    let mut observe =
+        ObserveRequest { issuers: vec![desired.issuer.file_path()], ..request(desired, key) };
+    observe.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
+    let users = ReadRbacRequest { etcd: Some(member(desired, key)) };
+    RecordedCalls {
+        observe: Some(observe),
+        read_rbac: desired.admin_user.is_some().then_some(users),
+    }
 }
 
 /// How the helper on a node's host reaches its member.

@@ -1,0 +1,95 @@
+//! Installs and checks the files of the read-only login (see [`formats::report`]).
+
+use futures::future::join_all;
+use model::{Problems, Severity};
+use planner::{
+    host::rendered_file::RenderedFile,
+    lifecycle::{
+        on_hosts::OnHosts as _,
+        read_only::{self, LoginFiles},
+    },
+    name::NodeKey,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+};
+use prost::Message as _;
+use runtime::{diagnostics::ToProblem as _, setup::ready};
+use tf_plugin::provider::{Change, Outcome};
+
+use super::{
+    Kind, Target,
+    settings::{Hosted as _, with_settings},
+};
+use crate::{
+    context::Setup,
+    remote::{
+        facts::{Facts, with_records},
+        requests::{ensure, writing},
+    },
+};
+
+fn files<K: Kind>(state: &K::Config, desired: &K::Desired, key: &NodeKey) -> Vec<RenderedFile> {
+    let Some(user) = state.common().read_only_user.known() else { return Vec::new() };
+    let mut calls = K::recorded_calls(desired, key);
+    calls.observe = calls.observe.map(with_records);
+    read_only::files(&desired.owner(), user, &calls.encode_to_vec())
+}
+
+/// The observed hosts that have the resource.
+fn installed(facts: &mut Facts) -> impl Iterator<Item = (&NodeKey, &mut HostFacts)> {
+    facts.iter_mut().filter_map(|(key, fact)| match fact {
+        Fact::Known(host) if host.owner.is_some() => Some((key, host)),
+        _ => None,
+    })
+}
+
+/// Completes the facts of a refresh.
+pub(super) fn compare<K: Kind>(state: &K::Config, desired: &K::Desired, facts: &mut Facts) {
+    for (key, host) in installed(facts) {
+        host.read_only_login.compare(&files::<K>(state, desired, key));
+    }
+}
+
+/// Any change of the resource may change what its refresh observes.
+fn is_due<K: Kind>(Change { prior, planned, private, .. }: &Change<K::Config>) -> bool {
+    let is_used = [prior, planned].iter().any(|values| !values.common().read_only_user.is_null());
+    (is_used && with_settings(prior, planned) != *planned)
+        || installed(&mut Observed::stored(private).hosts)
+            .any(|(_, host)| !host.read_only_login.is_current())
+}
+
+/// Records what the refresh of the new state will ask. A host that is down has drift on its return.
+pub(super) async fn record<K: Kind>(
+    setup: &Setup,
+    change: &Change<K::Config>,
+    outcome: &mut Outcome<K::Config>,
+) {
+    let is_due = !outcome.diagnostics.has_errors() && is_due::<K>(change);
+    let Some(state) = outcome.state.as_ref().filter(|_| is_due) else { return };
+    let Ok(target) = ready(setup).and_then(|context| Target::read::<K>(&context, state)) else {
+        return;
+    };
+    let (hosts, desired) = (&target.hosts, &target.desired.clone().succeeding(&target.desired));
+    let (mut observed, mut writes) = (Observed::stored(&outcome.private), Vec::new());
+    for (key, host) in
+        installed(&mut observed.hosts).filter(|(key, _)| desired.nodes().contains_key(*key))
+    {
+        let items = read_only::items(&desired.owner(), files::<K>(state, desired, key));
+        writes.push(async move {
+            let written = ensure(hosts, key, writing(desired, items, None)).await;
+            written.map(|_| host.read_only_login = LoginFiles::default())
+        });
+    }
+    let errors = join_all(writes).await.into_iter().filter_map(Result::err);
+    let mut problems = Problems(
+        errors.map(|error| error.problem("The read-only login was not updated")).collect(),
+    );
+    if change.is_creation() {
+        // An error would taint the resource. The next plan has the step.
+        problems.set_severity(Severity::Warning);
+    }
+    outcome.private = observed.store();
+    outcome.diagnostics.extend(problems);
+}

@@ -1,0 +1,76 @@
+//! `etcd-node report`, the command of the read-only login (see [`formats::report`]).
+//!
+//! It is a privilege boundary: it reads no argument and no input, writes no file and takes no lock.
+
+use formats::report::{FORMAT, PREFIX, Record};
+use futures::future::{OptionFuture, join, join_all};
+use prost::Message as _;
+
+use crate::{
+    clock,
+    etcd::rbac,
+    failure::Failed,
+    files::{bounded, root::Root},
+    observe,
+    proto::{Failure, RecordedCalls, Report, ReportEntry},
+    state::ledger::Ledger,
+};
+
+pub(crate) async fn run() -> Result<String, Failed> {
+    // sudo sets it, and its caller cannot. Without sudo, the caller has gained no right.
+    let caller = std::env::var("SUDO_USER").ok();
+    let root = Root::host();
+    let ledger = Ledger::current(&root)?;
+    let (mut report, mut entries) = (Report::default(), Vec::new());
+    for owner in ledger.owners.keys() {
+        match recorded(&root, &ledger, owner, caller.as_deref()) {
+            Some((written_by, calls)) => entries.push(entry(&root, written_by, calls)),
+            None => report.unreported.push(owner.clone()),
+        }
+    }
+    report.entries = join_all(entries).await;
+    // The provider compares clocks as of the report's arrival.
+    for host in report.entries.iter_mut().filter_map(|entry| entry.facts.as_mut()?.host.as_mut()) {
+        host.now_ms = clock::now_ms();
+    }
+    Ok(format!("{PREFIX}{}\n", hex::encode(report.encode_to_vec())))
+}
+
+/// Only a record that is as an apply wrote it counts, whoever can write the file now.
+fn recorded(
+    root: &Root,
+    ledger: &Ledger,
+    owner: &str,
+    caller: Option<&str>,
+) -> Option<(String, RecordedCalls)> {
+    let path = Record::path(owner);
+    let (_, expected, pending) = ledger.find(&path, &[])?;
+    let content = bounded::read(&root.at(&path)).ok()?.bytes;
+    let found = ledger.fingerprint(&path, &content);
+    if found != expected && pending != Some(&found) {
+        return None;
+    }
+    let record: Record = serde_json::from_slice(&content).ok()?;
+    let calls = RecordedCalls::decode(&*hex::decode(record.calls).ok()?).ok()?;
+    let is_permitted = caller.is_none_or(|user| user == record.user);
+    (record.format == FORMAT && is_permitted).then_some((record.written_by, calls))
+}
+
+async fn entry(root: &Root, written_by: String, calls: RecordedCalls) -> ReportEntry {
+    let facts = calls.observe.clone().map(|request| Box::pin(observe::observe(root, request)));
+    let rules = calls.read_rbac.as_ref().map(|request| Box::pin(rbac::read(root, request)));
+    let (facts, rules) = join(OptionFuture::from(facts), OptionFuture::from(rules)).await;
+    let ((mut facts, facts_failure), (rbac, rbac_failure)) = (split(facts), split(rules));
+    // The settings of a CA's clusters are in other states.
+    for ca in facts.iter_mut().flat_map(|facts| &mut facts.cas) {
+        ca.consumers.iter_mut().for_each(|consumer| consumer.record.clear());
+    }
+    ReportEntry { written_by, calls: Some(calls), facts, facts_failure, rbac, rbac_failure }
+}
+
+fn split<T>(result: Option<Result<T, Failed>>) -> (Option<T>, Option<Failure>) {
+    match result.transpose() {
+        Ok(response) => (response, None),
+        Err(failed) => (None, Some(*failed.0)),
+    }
+}
