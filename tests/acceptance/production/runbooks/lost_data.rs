@@ -1,7 +1,7 @@
 //! The quorum, the consistency or the state is lost.
 
 mod soak {
-    use std::{error::Error, fs, ops::Range};
+    use std::{fs, ops::Range};
 
     use tests::{Outcome, cluster::until};
 
@@ -10,7 +10,7 @@ mod soak {
         operations::data::flip_byte,
         production::{
             HELPER,
-            runbooks::operator::{CA, CLIENT, CLUSTER, FORGET, Operator, RECOVERY, hint},
+            runbooks::operator::{CLUSTER, Operator, RECOVERY, hint},
         },
     };
 

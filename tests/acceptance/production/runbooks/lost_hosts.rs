@@ -104,7 +104,7 @@ mod soak {
     /// Deletes the abandoned `history` from the bucket, and follows steps 3 and 4.
     fn return_to_original(operator: &Operator, history: &str, imports: &str) -> Outcome {
         let mut objects = found(&operator.production.bucket.path("k8s"), "");
-        objects.retain(|path| path.to_string_lossy().contains(&history));
+        objects.retain(|path| path.to_string_lossy().contains(history));
         objects.iter().try_for_each(fs::remove_file)?;
 
         let of_ca = format!("{:?}[key - 1]", [4, 5].map(|host| operator.address(host)));
@@ -125,7 +125,7 @@ mod soak {
 
         let id = operator.attribute(CLUSTER, "id")?;
         let unprotected = operator.inline(ABANDON, "deletion_protection")?;
-        let destroyed = [CLUSTER, "etcd_backup_schedule.k8s", "etcd_rbac.k8s", CLIENT];
+        let destroyed = [CLUSTER, "etcd_backup_schedule.k8s", CLIENT];
         destroyed.iter().try_for_each(|address| operator.add(address, &unprotected))?;
         operator.apply()?;
         operator.follow(&operator.inline(ABANDON, "tofu destroy")?)?.expect_ok();

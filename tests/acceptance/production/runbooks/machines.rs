@@ -100,7 +100,7 @@ mod soak {
         operator.follow("tofu plan -out saved")?.expect_ok();
         let before = member_id(&operator, 3)?;
         operator.host(4).kill()?;
-        operator.follow("tofu apply saved")?.expect_output("inconsistent final plan");
+        operator.follow("tofu apply saved")?.expect_output("Nothing was changed");
         assert_eq!(member_id(&operator, 3)?, before);
 
         operator.host(4).boot()?;

@@ -3,10 +3,7 @@
 mod soak {
     use tests::{Outcome, cluster::until};
 
-    use crate::{
-        operations::machines::spare_address,
-        production::runbooks::operator::{CLUSTER, MEMBERS, Operator},
-    };
+    use crate::production::runbooks::operator::{CLUSTER, MEMBERS, Operator};
 
     #[test]
     fn a_vm_is_rebuilt_and_members_are_added_and_removed() -> Outcome {

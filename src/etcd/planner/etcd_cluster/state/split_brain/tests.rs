@@ -15,6 +15,13 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
+/// The plan has no step, and each command is on a line of its own.
+#[track_caller]
+fn expect_blocked(plan: &str, diagnosis: &str) {
+    assert!(plan.starts_with(&format!("blocked: {diagnosis}.\nTo discard ")), "{plan}");
+    assert!(plan.contains("run there:\n  ") && plan.ends_with("\nThen apply\n"), "{plan}");
+}
+
 #[test]
 fn a_split_brain_blocks_the_plan_and_is_critical() {
     let cluster = desired(3);
@@ -27,7 +34,7 @@ fn a_split_brain_blocks_the_plan_and_is_critical() {
         let sentence =
             split_brain(&ClusterState::new(&cluster, &facts)).expect("a split").to_string();
         assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
-        assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
+        expect_blocked(&planned(&cluster, &facts), &sentence);
         assert_eq!(cluster.drift(&facts), [sentence]);
         assert_ne!(cluster.status(&facts), "ready");
         assert_eq!(Cluster::new(&cluster, &facts, &[]).health, Health::Critical);
@@ -83,8 +90,8 @@ fn data_of_a_stopped_majority_is_not_moved_aside() {
     let diagnosis = excluded_majority(&ClusterState::new(&cluster, &observed))
         .expect("a split brain")
         .to_string();
-    assert!(diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "), "{diagnosis}");
-    assert_eq!(planned(&cluster, &observed), format!("blocked: {diagnosis}\n"));
+    assert!(planned(&cluster, &observed).contains("mv /var/lib/etcd/etcd-k8s-2/* "), "{diagnosis}");
+    expect_blocked(&planned(&cluster, &observed), &diagnosis);
     // One remaining copy can have the newer writes too.
     lose_data(&cluster, &mut observed, "3");
     assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
@@ -173,7 +180,7 @@ fn a_reverted_scale_down_is_no_split_brain() {
 fn expect_reported(cluster: &Desired, facts: &Observed) {
     let diagnosis =
         split_brain(&ClusterState::new(cluster, facts)).expect("a split brain").to_string();
-    assert_eq!(planned(cluster, facts), format!("blocked: {diagnosis}\n"));
+    expect_blocked(&planned(cluster, facts), &diagnosis);
     assert_eq!(cluster.drift(facts), std::slice::from_ref(&diagnosis));
     assert!(cluster.status(facts).ends_with(&diagnosis));
     let findings = diagnose(cluster, facts, &[], None).problems;
@@ -269,7 +276,7 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
         split_brain(&ClusterState::new(&cluster, &facts)).expect("a split brain").to_string();
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.steps, []);
-    assert!(plan.blocked.iter().any(|blocker| blocker.to_string() == diagnosis));
+    assert!(plan.blocked.iter().any(|blocker| blocker.to_string().starts_with(&diagnosis)));
 
     // A `restore` block can still give up the other hosts.
     let restore = Restore {
