@@ -92,13 +92,32 @@ async fn a_rehearsal_that_cannot_decrypt_is_refused() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_missing_or_weak_passphrase_is_refused() -> Outcome {
+async fn a_plan_without_secrets_names_them_in_a_warning() -> Outcome {
+    let plugin = running().await?;
+    let (mut lifecycle, mut config) = schedule(&plugin).await?;
+    config.set("recipients", Value::Null);
+    config.set("secrets_version", Value::integer(1));
+    let s3 = [("bucket", "acme"), ("region", "eu-central-1"), ("access_key_id", "ops")];
+    config.set("s3", block(&lifecycle, "s3", s3.map(|(name, text)| (name, Value::string(text)))));
+    for name in ["passphrase", "proxy"] {
+        config.set(name, block(&lifecycle, name, []));
+    }
+    assert_eq!(errors(&lifecycle.validate(&config).await?), [""; 0]);
+    let found = lifecycle.request_plan(&config).await?.diagnostics;
+    assert_eq!(errors(&found), [""; 0]);
+    let cause = "s3.secret_access_key, passphrase.value, proxy.url are not set";
+    assert!(found.iter().any(|warning| warning.detail.contains(cause)), "{found:?}");
+    plugin.shutdown().await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_weak_passphrase_is_refused() -> Outcome {
     let plugin = running().await?;
     let (mut lifecycle, mut config) = schedule(&plugin).await?;
     config.set("recipients", Value::Null);
     config.set("secrets_version", Value::integer(1));
     for (value, expected) in [
-        (Value::Null, "passphrase.value is not set"),
         (Value::string("hunter2"), "shorter than 16 characters"),
         (Value::string("hunter2 hunter2 hunter2\n"), "trimspace()"),
     ] {

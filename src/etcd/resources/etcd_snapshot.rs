@@ -101,6 +101,7 @@ impl EtcdSnapshot {
     async fn take(&self, change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
         let context = ready(&self.0.get())?;
         let (mut state, storage) = (change.planned.clone(), &change.config.storage);
+        storage.missing_secrets().require()?;
         let mut to = Place::read(&change.config)?;
         let encryption = match &mut to {
             Place::Host(_, encryption, _) => encryption,
@@ -243,6 +244,7 @@ impl Resource<Config> for EtcdSnapshot {
         let mut diagnostics = planned.storage.near_misses().errors_since(&accepted);
         if is_due(&change.prior, &planned) {
             diagnostics.extend(passphrase::check(&change.config.storage));
+            diagnostics.extend(change.config.storage.missing_secrets().warning());
             diagnostics.extend(check_nodes(&change.config.nodes));
             planned.mark_computed_unknown();
         }

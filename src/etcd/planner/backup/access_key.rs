@@ -50,17 +50,19 @@ impl AccessKey {
         })
     }
 
-    /// Rejects an incomplete key, because the SDK would silently fall back to other credentials.
-    /// Call it only on configurations: plans and states contain no secrets.
+    /// Such a key must be refused where it is used, because the SDK would silently fall back to
+    /// other credentials. Call it only on configurations: plans and states contain no secrets.
+    pub fn lacks_secret(&self) -> bool {
+        self.access_key_id.known().is_some() && self.secret_access_key.is_null()
+    }
+
+    /// Rejects a secret without its ID.
     pub fn check(&self) -> Problems {
         let mut problems = Problems::new();
-        let (given, other) = match (&self.access_key_id, &self.secret_access_key) {
-            (Attr::Known(_), Attr::Null) => (Self::ACCESS_KEY_ID, Self::SECRET_ACCESS_KEY),
-            (Attr::Null, Attr::Known(_)) => (Self::SECRET_ACCESS_KEY, Self::ACCESS_KEY_ID),
-            _ => return problems,
-        };
-        let cause = format!("{given} is set, but {other} is not. Set both or neither.");
-        problems.error(given, "Incomplete access key", cause);
+        if self.access_key_id.is_null() && self.secret_access_key.known().is_some() {
+            let cause = "secret_access_key is set, but access_key_id is not. Set both or neither.";
+            problems.error(Self::SECRET_ACCESS_KEY, "Incomplete access key", cause);
+        }
         problems
     }
 }

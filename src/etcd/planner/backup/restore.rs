@@ -8,6 +8,7 @@ use super::{
     access_key::{KmsDecryptKey, describe_kms_credentials},
     s3::S3Download,
 };
+use crate::config::secrets::Missing;
 
 const KMS_ENDPOINT: &str =
     "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.";
@@ -120,6 +121,15 @@ impl From<CaRestore> for RestoreConfig {
 }
 
 impl RestoreSource {
+    pub fn missing_secrets(&self) -> Missing {
+        Missing::default()
+            .and("restore.s3.secret_access_key", self.s3.or_default().key.lacks_secret())
+            .and(
+                "restore.kms_credentials.secret_access_key",
+                self.kms_credentials.or_default().key.lacks_secret(),
+            )
+    }
+
     /// The access key for KMS: that of `kms_credentials`, or without that block that of `s3`.
     pub fn kms_key(&self) -> Option<Credentials> {
         match &self.kms_credentials {

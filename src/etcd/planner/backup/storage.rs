@@ -12,6 +12,7 @@ use super::{
     keys::{Keys, Passphrase, describe_kms_key},
     s3::{S3KeylessUpload, S3Upload},
 };
+use crate::config::secrets::Missing;
 
 /// What a snapshot and a schedule share. A schedule flattens it with [`Storage::on_hosts`].
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -106,6 +107,19 @@ impl Storage {
     /// The value of `passphrase`, which only a configuration has.
     pub fn passphrase(&self) -> Option<String> {
         self.passphrase.known()?.value.cloned()
+    }
+
+    pub fn missing_secrets(&self) -> Missing {
+        Missing::default()
+            .and("s3.secret_access_key", self.s3.or_default().key.lacks_secret())
+            .and(
+                "kms_credentials.secret_access_key",
+                self.kms_credentials.or_default().key.lacks_secret(),
+            )
+            .and(
+                "passphrase.value",
+                self.passphrase.known().is_some_and(|block| block.value.is_null()),
+            )
     }
 
     /// See [`AccessKey::check`].

@@ -3,6 +3,7 @@
 pub mod cluster_handle;
 pub mod common;
 pub mod issuer_handle;
+pub mod secrets;
 
 pub use planning::config::{
     address, descriptions, duration, endpoint, node, nodes, reports, shell, suggestion, timeouts,

@@ -3,7 +3,8 @@
 use model::Problems;
 use planning::config::secret::check_password;
 
-use super::config::Config;
+use super::{Step, config::Config};
+use crate::config::secrets::Missing;
 
 /// bcrypt, which etcd hashes passwords with, accepts no more.
 const MAX_PASSWORD_BYTES: usize = 72;
@@ -15,13 +16,30 @@ impl Config {
         of_block().or_else(|| self.passwords.entry(user)?.as_deref())
     }
 
+    /// The passwords that these steps lack. After a restore, all are set again.
+    pub fn missing_passwords(&self, steps: &[Step], is_restored: bool) -> Missing {
+        let mut missing = Missing::default();
+        for (name, user) in self.all_users().entries() {
+            let is_set = |step: &Step| match step {
+                Step::CreateUser { user, .. } | Step::SetPassword { user } => user == name,
+                _ => false,
+            };
+            let is_needed = user.password_version.known().is_some()
+                && (is_restored || steps.iter().any(is_set));
+            missing = missing.and(
+                format!("the password of user {name:?}"),
+                is_needed && user.password.is_null(),
+            );
+        }
+        missing
+    }
+
     /// Validates the passwords that are known, without quoting them.
     pub fn check_passwords(&self, problems: &mut Problems) {
         for (name, user) in self.all_users().entries() {
             let (password, version) = (&user.password, &user.password_version);
             check_password(self.user_path(name), password.as_deref().unwrap_or_default(), problems);
-            let is_known = !password.is_unknown() && !version.is_unknown();
-            let detail = if is_known && password.is_null() != version.is_null() {
+            let detail = if password.known().is_some() && version.is_null() {
                 format!(
                     "User {name:?} must set both password and password_version, or neither. The \
                      password is not stored, so only a new password_version shows that it has \

@@ -114,7 +114,6 @@ impl Symptom {
     }
 
     /// The same problem, with its subject in front of the sentence.
-    #[must_use]
     pub fn prefixed(&self, subject: &str) -> Self {
         Self { sentence: format!("{subject}: {}", self.sentence), ..self.clone() }
     }

@@ -1,24 +1,17 @@
 //! The `passphrase` block. Its value is write-only, so a state shows only that the block is
 //! present.
 
-use model::{Problems, field::Field as _};
+use model::Problems;
 use planner::backup::{Encryption, Passphrase, Storage};
 use runtime::diagnostics::sentence;
 
 /// Validates the passphrase of a configuration, if it is known.
 pub(crate) fn check(config: &Storage) -> Problems {
-    let (mut problems, block) = (Problems::default(), &config.passphrase);
-    if block.is_null() || !block.is_wholly_known() {
+    let mut problems = Problems::new();
+    let Some(Err(error)) = config.passphrase().as_deref().map(store::check_passphrase) else {
         return problems;
-    }
-    let cause = match config.passphrase().map(|passphrase| store::check_passphrase(&passphrase)) {
-        Some(Ok(())) => return problems,
-        Some(Err(error)) => sentence(&error.to_string()),
-        None => "passphrase.value is not set. An ephemeral variable needs a value in every plan \
-                 and apply."
-            .to_owned(),
     };
-    let detail = format!("{cause} Nothing was changed.");
+    let detail = format!("{} Nothing was changed.", sentence(&error.to_string()));
     problems.error(Storage::PASSPHRASE.member(Passphrase::VALUE), "Invalid passphrase", detail);
     problems
 }

@@ -1,16 +1,17 @@
 //! Converts a configuration or a state to the planner's types.
 
 use formats::endpoint::Endpoint;
-use model::{Attr, AttributeName, Model as _, Problems, Value, field::Field, json};
+use model::{Attr, AttributeName, Model as _, Problem, Problems, Value, field::Field, json};
 use planner::{
     backup::{Proxy, S3Upload, Secrets, Storage},
     config::{
         common::{Common, record},
         node,
+        secrets::Missing,
     },
     etcd_backup_schedule::{
-        Cluster, Config, Desired, PingConfig, RehearsalConfig, RetentionConfig, check_schedule,
-        read_interval,
+        Cluster, Config, Desired, PingConfig, RehearsalConfig, RetentionConfig, View,
+        check_schedule, read_interval,
     },
     name::NodeKey,
     text::word,
@@ -94,12 +95,33 @@ pub(super) fn check(config: &Config) -> Problems {
     problems
 }
 
+fn missing_secrets(config: &Config) -> Missing {
+    let is_needed = config.secrets_version.known().is_some() && !has_any(&secrets(config));
+    config.missing_secrets().and("a URL in ping", is_needed && config.lacks_pings())
+}
+
+/// Refuses an installation with incomplete or invalid secrets.
+pub(super) fn require_secrets(config: &Config, view: &View) -> Result<(), Problem> {
+    missing_secrets(config).require()?;
+    config.keeps_stored_secrets(view)?;
+    check_write_only(config).errors().0.into_iter().next().map_or(Ok(()), Err)
+}
+
 /// Problems with the secrets that an apply would write to hosts.
 pub(super) fn check_write_only(config: &Config) -> Problems {
     let storage = &config.storage;
     let mut problems = passphrase::check(storage);
     if problems.has_errors() {
         return problems;
+    }
+    let missing = missing_secrets(config);
+    match missing.require() {
+        Ok(()) => {}
+        // No apply could succeed.
+        Err(error) if config.secrets_version.is_null() => {
+            return error.with_hint("Set each of them, and secrets_version = 1.").into();
+        }
+        Err(_) => return missing.warning(),
     }
     let is_known = storage.passphrase.is_wholly_known()
         && storage.s3.is_wholly_known()
@@ -116,10 +138,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
                 "secrets_version is set, but there are no secrets",
                 "No write-only attribute has a value. Nothing was changed.",
             )
-            .hint(
-                "Remove secrets_version, or set the secrets. Ephemeral variables need a value in \
-                 every plan and apply.",
-            );
+            .hint("Remove secrets_version, or set the secrets.");
     }
     if let Some(proxy) = secrets.proxy.as_ref().filter(|_| is_known)
         && store::check_proxy(proxy).is_err()
@@ -131,17 +150,13 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
              https. Percent-encode special characters in the password.",
         );
     }
-    let (rehearsal, recipients) = (config.rehearsal.known(), storage.keys.recipients());
-    let cause = match &secrets.identity {
-        _ if recipients.is_empty() || !storage.keys.recipients.is_wholly_known() => None,
-        Some(identity) => store::check_identity(identity, &recipients)
-            .err()
-            .map(|error| diagnostics::sentence(&error.to_string())),
-        None => rehearsal
-            .is_some_and(|rehearsal| rehearsal.identity.is_null())
-            .then(|| "rehearsal.identity is not set.".to_owned()),
-    };
-    if let Some(cause) = cause {
+    let recipients = storage.keys.recipients();
+    if !recipients.is_empty()
+        && storage.keys.recipients.is_wholly_known()
+        && let Some(identity) = &secrets.identity
+        && let Err(error) = store::check_identity(identity, &recipients)
+    {
+        let cause = diagnostics::sentence(&error.to_string());
         problems
             .error(
                 Config::REHEARSAL.member(RehearsalConfig::IDENTITY),
@@ -157,7 +172,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
 }
 
 /// Whether any secret is set.
-pub(super) fn has_any(secrets: &Secrets) -> bool {
+fn has_any(secrets: &Secrets) -> bool {
     let Secrets {
         writing,
         deleting,

@@ -10,7 +10,7 @@ use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
         Config, Desired, Step, View, delta_service, needs_other_paths, observed_paths, plan,
-        service, timers,
+        service, timers, writes_secrets,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -70,6 +70,10 @@ impl Kind for EtcdBackupSchedule {
 
     fn check_configuration(config: &Config) -> Problems {
         config.check_access_keys()
+    }
+
+    fn require_secrets(config: &Config, view: &View) -> Result<(), Problem> {
+        if writes_secrets(view) { config::require_secrets(config, view) } else { Ok(()) }
     }
 
     fn set_derived(state: &mut Config, desired: &Desired) {

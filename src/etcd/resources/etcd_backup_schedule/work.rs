@@ -33,6 +33,7 @@ pub(super) async fn install(
         id: desired.id.clone(),
         node: key.clone(),
         secrets_version: desired.secrets_version,
+        optional_secrets: desired.secrets_version.map(|_| job.config.optional_secrets()),
         record: desired.record.clone(),
     };
     let owner = desired.owner();
@@ -58,18 +59,14 @@ pub(super) async fn install(
 /// The secrets file. Only the configuration of the current apply has its content.
 async fn secrets(job: &Job<'_, EtcdBackupSchedule>, key: &NodeKey) -> Result<Item, HostError> {
     let config = job.config;
+    // A host may have changed since the start of the apply.
+    config::require_secrets(config, &job.view)?;
     let path = secrets_file(&job.desired.name);
     if job.desired.secrets_version.is_none() {
         let item = Some(item::Item::Absent(Absent { path }));
         return Ok(Item { item });
     }
     let mut secrets = config::secrets(config);
-    if !config::has_any(&secrets) {
-        return Err(HostError::refused(
-            "secrets_version is set, but the configuration has no secrets",
-            "Set the write-only attributes, or remove secrets_version.",
-        ));
-    }
     if matches!(job.desired.encryption, Encryption::Passphrase(_)) {
         let passphrase = secrets.passphrase.clone().unwrap_or_default();
         let mut protected = store::protect_key(passphrase.clone()).await?;

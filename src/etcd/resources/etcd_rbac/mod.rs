@@ -217,6 +217,7 @@ impl EtcdRbac {
     ) {
         let (values, announced) = (&change.config, baseline.steps(desired));
         let is_known = values.cluster.is_wholly_known() && values.nodes.is_wholly_known();
+        problems.extend(values.missing_passwords(&announced, baseline.is_restored).warning());
         let mut observed = None;
         // Core plans an update before a destroy, which may roll a migration back, so drift alone
         // fails only the apply.
@@ -267,6 +268,10 @@ impl EtcdRbac {
             return Err(problems);
         };
         let baseline = self.baseline(change);
+        change
+            .config
+            .missing_passwords(&baseline.steps(&desired), baseline.is_restored)
+            .require()?;
         let (mut private, mut warnings) = (change.private.clone(), Problems::new());
         if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
             let run = Run {

@@ -134,6 +134,7 @@ async fn admitted<K: Kind>(
     if found.has_errors() {
         return Err(found.errors());
     }
+    K::require_secrets(&change.config, &view)?;
     Ok(view)
 }
 

@@ -27,7 +27,7 @@ use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration}
 
 use async_trait::async_trait;
 use host::proto::{ObserveRequest, RecordedCalls};
-use model::{Model, Problems, Schema};
+use model::{Model, Problem, Problems, Schema};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -108,6 +108,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// configuration.
     fn check_plan(_change: &Change<Self::Config>, _planned: &Self::Config) -> Problems {
         Problems::new()
+    }
+
+    /// Refuses an apply before its first change, if a step lacks a secret.
+    fn require_secrets(_config: &Self::Config, _view: &View<Self::Desired>) -> Result<(), Problem> {
+        Ok(())
     }
 
     /// Records a planned creation for the other resources of this run, even if some of its values

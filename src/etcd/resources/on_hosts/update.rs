@@ -157,10 +157,15 @@ async fn try_update<K: Kind>(
     if problems.has_errors() {
         return Err(problems);
     }
+    let is_only_helper = age.missed().is_none()
+        && is_unchanged(&change.prior, &change.planned)
+        && is_only_step(&view);
+    if !is_only_helper {
+        K::require_secrets(&change.config, &view)?;
+    }
     let repaired = timer_helper::repair(&target, &mut view.observed).await;
     let repaired = repaired.map_err(|error| error.problem("etcd-node could not be updated"));
-    if age.missed().is_none() && is_unchanged(&change.prior, &change.planned) && is_only_step(&view)
-    {
+    if is_only_helper {
         repaired?;
         generation::record::<K>(&target, desired.id(), change, &view.observed, age.next()).await;
         let ran =

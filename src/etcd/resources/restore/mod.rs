@@ -168,6 +168,9 @@ pub(crate) async fn find(
     subject: Subject<'_>,
     from: &str,
 ) -> Result<Backup, Error> {
+    if let Some(cause) = block.source.missing_secrets().cause() {
+        return Err(Error::Config(cause));
+    }
     let backup = Box::pin(locate(block, &subject, from)).await?;
     let salted = matches!(backup.key, Key::Salted(_)).then(|| backup.name.clone());
     let verified = Box::pin(backup.verified()).await;

@@ -1,0 +1,43 @@
+//! Secrets that a configuration calls for, and that this run was not given.
+//!
+//! A job that only plans, as for a pull request, gets no secret. So a missing one is a warning in
+//! a plan that would use it, and an error in the apply, before the resource's first change.
+
+use model::{Problem, Problems};
+use planning::text::sentence;
+
+/// What each is called in messages, such as `s3.secret_access_key`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Missing(Vec<String>);
+
+impl Missing {
+    #[must_use]
+    pub fn and(mut self, name: impl Into<String>, is_missing: bool) -> Self {
+        self.0.extend(is_missing.then(|| name.into()));
+        self
+    }
+
+    /// Such as `passphrase.value is not set`; `None` if all are.
+    pub fn cause(&self) -> Option<String> {
+        let verb = if self.0.len() == 1 { "is" } else { "are" };
+        (!self.0.is_empty()).then(|| format!("{} {verb} not set", self.0.join(", ")))
+    }
+
+    pub fn warning(&self) -> Problems {
+        let warning = self.cause().map(|cause| {
+            let detail = format!(
+                "{} An apply that needs a missing secret fails before it changes this resource.",
+                sentence(&cause)
+            );
+            Problem::warning("This plan lacks secrets for its apply", detail)
+        });
+        Problems(warning.into_iter().collect())
+    }
+
+    pub fn require(&self) -> Result<(), Problem> {
+        let Some(cause) = self.cause() else { return Ok(()) };
+        let detail = format!("{} The stored secrets were not changed.", sentence(&cause));
+        Err(Problem::error("Missing secret", detail)
+            .with_hint("Set each of them for the apply, also from an ephemeral variable."))
+    }
+}
