@@ -13,6 +13,7 @@ pub mod newcomer;
 pub mod page;
 pub mod plugin;
 pub mod random;
+pub mod read_only;
 pub mod site;
 pub mod workdir;
 pub mod writer;

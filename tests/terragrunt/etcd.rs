@@ -19,7 +19,7 @@ use crate::{
 const README: &str = "terragrunt-examples/live/etcd/README.md";
 
 /// No user has its identity.
-const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+pub(crate) const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
 /// A tree for plans that are refused. The provider would refuse this address too, without
 /// connecting.

@@ -9,25 +9,41 @@ permissions:
 concurrency:
   group: drift
 jobs:
-  drift:
-    # Restrict this environment to the default branch.
-    environment: drift
+  etcd:
+    # Its key runs one fixed command. Let this environment read only the states below etcd/.
+    environment: etcd-drift
+    if: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') || startsWith('live/', vars.UNITS_DIRECTORY) }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           persist-credentials: false
-      - name: Check all units
-        run: bash "$GITHUB_WORKSPACE/.github/run.sh" "$GITHUB_WORKSPACE/live/nightly.sh"
+      - name: Check the etcd units
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true "$GITHUB_WORKSPACE/live/nightly.sh"
+        working-directory: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
+        env:
+          VARIABLES: ${{ toJSON(vars) }}
+          AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
+          SSH_PRIVATE_KEY: ${{ secrets.READ_ONLY_SSH_KEY }}
+
+  talos:
+    # These states hold the administrators' secrets. Restrict this environment to the default branch.
+    environment: drift
+    if: ${{ !startsWith(vars.UNITS_DIRECTORY, 'live/etcd') }}
+    runs-on: self-hosted
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - name: Check the other units
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env 'TG_FILTER=!./etcd/**' "$GITHUB_WORKSPACE/live/nightly.sh"
         working-directory: ${{ vars.UNITS_DIRECTORY || 'live' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}
-          SSH_PRIVATE_KEY: ${{ secrets.SSH_PRIVATE_KEY }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
-          TFVARS_CA: ${{ secrets.TFVARS_CA }}
-          TFVARS_CONFIG: ${{ secrets.TFVARS_CONFIG }}
-          TFVARS_EVENTS: ${{ secrets.TFVARS_EVENTS }}
-          TFVARS_K8S: ${{ secrets.TFVARS_K8S }}
+          SSH_PRIVATE_KEY: ${{ secrets.BUILDER_SSH_KEY }}
           PROXMOX_VE_API_TOKEN: ${{ secrets.PROXMOX_VE_API_TOKEN }}

@@ -8,26 +8,40 @@ concurrency:
   group: plan-${{ github.event.pull_request.number }}
   cancel-in-progress: true
 jobs:
-  plan:
-    # A plan runs the code of the pull request with access to the hosts. Require a reviewer for this environment.
-    environment: plan
-    if: github.event.pull_request.head.repo.full_name == github.repository
+  etcd:
+    # A preview needs no SSH key and no backup secret. Let this environment read only the states below etcd/.
+    environment: etcd-plan
+    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && (startsWith(vars.UNITS_DIRECTORY, 'live/etcd') || startsWith('live/', vars.UNITS_DIRECTORY)) }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           persist-credentials: false
-      - name: Plan
-        run: bash "$GITHUB_WORKSPACE/.github/run.sh" terragrunt run --all plan
+      - name: Preview the etcd units
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true terragrunt run --all plan -- -refresh=false
+        working-directory: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
+        env:
+          VARIABLES: ${{ toJSON(vars) }}
+          AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
+
+  talos:
+    # The code of the pull request can read the administrators' secrets in these states. Require a reviewer for this environment.
+    environment: plan
+    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && !startsWith(vars.UNITS_DIRECTORY, 'live/etcd') }}
+    runs-on: self-hosted
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - name: Plan the other units
+        run: bash "$GITHUB_WORKSPACE/.github/run.sh" env 'TG_FILTER=!./etcd/**' terragrunt run --all plan
         working-directory: ${{ vars.UNITS_DIRECTORY || 'live' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}
-          SSH_PRIVATE_KEY: ${{ secrets.SSH_PRIVATE_KEY }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
           AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
-          TFVARS_CA: ${{ secrets.TFVARS_CA }}
-          TFVARS_CONFIG: ${{ secrets.TFVARS_CONFIG }}
-          TFVARS_EVENTS: ${{ secrets.TFVARS_EVENTS }}
-          TFVARS_K8S: ${{ secrets.TFVARS_K8S }}
+          SSH_PRIVATE_KEY: ${{ secrets.BUILDER_SSH_KEY }}
           PROXMOX_VE_API_TOKEN: ${{ secrets.PROXMOX_VE_API_TOKEN }}

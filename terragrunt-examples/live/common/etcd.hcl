@@ -12,6 +12,9 @@ locals {
   # The canary: this cluster is applied first, and the others follow only if it succeeds.
   first = contains(keys(local.clusters), "events") ? "events" : try(keys(local.clusters)[0], "")
 
+  # The user of the nightly drift job, who must exist on every host. See "GitHub workflows" in README.md.
+  # read_only_user = "drift"
+
   # Directory or URL of the release archives. If empty, they are downloaded from upstream.
   download_mirror = get_env("ETCD_DOWNLOAD_MIRROR", "")
 

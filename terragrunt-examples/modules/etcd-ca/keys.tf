@@ -9,7 +9,7 @@ locals {
 
     "backup" = [
       "name", "nodes", "enabled", "schedule", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory",
-      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "s3", "kms_credentials", "passphrase",
+      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "read_only_user", "s3", "kms_credentials", "passphrase",
       "retention", "rehearsal", "point_in_time_recovery", "ping", "proxy", "timeouts",
     ]
     "backup.s3" = [

@@ -23,6 +23,7 @@ resource "etcd_step_ca" "this" {
   deletion_protection = local.deletion_protection
   delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable
+  read_only_user      = var.read_only_user
 
   parent_root             = var.parent_root
   signed_chain            = var.signed_chain

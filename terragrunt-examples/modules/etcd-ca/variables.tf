@@ -132,6 +132,12 @@ variable "forget_unreachable" {
   default     = false
 }
 
+variable "read_only_user" {
+  description = "An existing user of the hosts who may observe all resources through the read-only login."
+  type        = string
+  default     = null
+}
+
 variable "timeouts" {
   description = "Timeouts by operation, such as { update = \"1h\" }."
   type        = map(string)

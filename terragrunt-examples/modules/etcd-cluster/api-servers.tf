@@ -10,4 +10,5 @@ resource "etcd_client_certificate" "api_servers" {
   deletion_protection = local.deletion_protection
   delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable
+  read_only_user      = var.read_only_user
 }

@@ -102,6 +102,7 @@ resource "etcd_backup_schedule" "this" {
   deletion_protection = coalesce(try(var.backup.deletion_protection, null), local.deletion_protection)
   delete_data         = try(var.backup.delete_data, null)
   forget_unreachable  = try(coalesce(try(var.backup.forget_unreachable, null), var.forget_unreachable), null)
+  read_only_user      = try(var.backup.read_only_user, var.read_only_user)
 
   dynamic "s3" {
     for_each = try(var.backup.s3[*], [])

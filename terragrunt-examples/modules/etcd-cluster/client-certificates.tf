@@ -40,6 +40,7 @@ resource "etcd_client_certificate" "this" {
   deletion_protection  = coalesce(try(each.value.deletion_protection, null), local.deletion_protection)
   delete_data          = try(coalesce(try(each.value.delete_data, null), var.delete_data), null)
   forget_unreachable   = try(coalesce(try(each.value.forget_unreachable, null), var.forget_unreachable), null)
+  read_only_user       = try(each.value.read_only_user, var.read_only_user)
 
   dynamic "timeouts" {
     for_each = try(each.value.timeouts[*], [])

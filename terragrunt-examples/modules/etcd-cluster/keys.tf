@@ -21,7 +21,7 @@ locals {
 
     "backup" = [
       "name", "nodes", "enabled", "schedule", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory",
-      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "s3", "kms_credentials", "passphrase",
+      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "read_only_user", "s3", "kms_credentials", "passphrase",
       "retention", "rehearsal", "point_in_time_recovery", "ping", "proxy", "timeouts",
     ]
     "backup.s3" = [
@@ -56,7 +56,7 @@ locals {
     "client_certificates" = [
       "name", "nodes", "common_name", "sans", "user", "group", "key_mode", "ca_file", "certificate_file", "key_file",
       "certificate_lifetime", "renewal_timers", "renew_trigger", "reload_unit", "revoke_on_destroy", "trusted_roots",
-      "deletion_protection", "delete_data", "forget_unreachable", "timeouts",
+      "deletion_protection", "delete_data", "forget_unreachable", "read_only_user", "timeouts",
     ]
     "client_certificates.timeouts" = ["create", "read", "update", "delete"]
 

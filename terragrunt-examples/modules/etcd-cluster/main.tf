@@ -61,6 +61,7 @@ resource "etcd_cluster" "this" {
   deletion_protection       = local.deletion_protection
   delete_data               = var.delete_data
   forget_unreachable        = var.forget_unreachable
+  read_only_user            = var.read_only_user
 
   dynamic "restore" {
     for_each = var.restore[*]

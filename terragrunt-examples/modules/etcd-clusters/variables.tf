@@ -116,7 +116,7 @@ locals {
     "defragmentation_hour", "data_dir", "wal_dir", "server_sans", "take_over", "certificate_lifetime", "renewal_timers",
     "renew_trigger", "user", "release_sha256", "heartbeat_interval_ms", "election_timeout_ms", "snapshot_count",
     "quota_backend_bytes", "auto_compaction_mode", "auto_compaction_retention", "extra_options", "deletion_protection",
-    "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule", "restore",
+    "delete_data", "forget_unreachable", "read_only_user", "timeouts", "backup", "backup_schedule", "restore",
     "join_endpoints", "clients_moved", "plaintext_client_port",
     "converge", "retire", "accept_losses", "take_over_credentials", "verify_client_name", "certificate_dir", "config_dir", "bin_dir", "certificate_domain", "client_admission", "trusted_roots", "restart_trigger", "admin_user", "password_only_clients",
     "final_snapshot", "backup_key", "rbac", "client_certificates", "signed_certificates", "snapshot",

@@ -14,18 +14,22 @@ const KEY: &str = "first line of the key\nsecond line of the key";
 /// Tries to end a code block, and to issue a workflow command.
 const MARKUP: &str = "```\n::error::forged\n<img src=x>\n";
 
-fn workflow(name: &str) -> Result<String, Box<dyn Error>> {
-    read(&format!("terragrunt-examples/.github/workflows/{name}.yml"))
+/// The text of a job, given as `WORKFLOW/JOB`.
+fn job(name: &str) -> Result<String, Box<dyn Error>> {
+    let (file, job) = name.split_once('/').ok_or("a job")?;
+    let text = read(&format!("terragrunt-examples/.github/workflows/{file}.yml"))?;
+    let (_, rest) = text.split_once(&format!("\n  {job}:\n")).ok_or(name)?;
+    Ok(rest.split("\n\n").take(1).collect())
 }
 
-/// The entries of the `env` of a workflow's last step.
+/// The entries of the `env` of a job's last step.
 fn environment(workflow: &str) -> Vec<(&str, &str)> {
     let lines = workflow.lines().map(str::trim);
     let entries = lines.skip_while(|line| *line != "env:").skip(1);
     entries.filter_map(|line| line.split_once(": ")).collect()
 }
 
-/// Runs a workflow's shell step in the unit's parent directory. Returns the log and the job
+/// Runs a job's shell step in `live/etcd`, or else in `live/plain`. Returns the log and the job
 /// summary.
 fn run(
     tree: &mut Tree,
@@ -42,7 +46,7 @@ fn run(
     tree.set("GITHUB_STEP_SUMMARY", &summary.to_string_lossy());
     tree.set("RUNNER_TEMP", &temporary.path().to_string_lossy());
 
-    let workflow = workflow(name)?;
+    let workflow = job(name)?;
     for (variable, _) in environment(&workflow) {
         let setting = settings.iter().find(|(known, _)| *known == variable);
         tree.set(variable, setting.map_or("", |(_, value)| *value));
@@ -50,7 +54,7 @@ fn run(
     let (_, step) = workflow.split_once(" run: ").ok_or("a shell step")?;
     let step = step.lines().next().ok_or("a command")?;
     assert!(!step.contains("${{"), "an expression becomes code: {step}");
-    let log = tree.shell("plain", step)?;
+    let log = tree.shell(if name.ends_with("/etcd") { "etcd" } else { "plain" }, step)?;
 
     assert!(!log.text.contains("line of the key"), "{log}");
     assert_eq!(files(temporary.path())?, Vec::<String>::new());
@@ -58,10 +62,15 @@ fn run(
 }
 
 #[test]
-fn both_workflows_pass_the_same_settings() -> Outcome {
-    let (plan, drift) = (workflow("plan")?, workflow("drift")?);
-    assert!(environment(&plan).len() > 5, "{plan}");
-    assert_eq!(environment(&plan), environment(&drift));
+fn the_etcd_jobs_get_no_other_secret() -> Outcome {
+    let of_state = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+    for (name, others) in [("plan/etcd", &[][..]), ("drift/etcd", &["READ_ONLY_SSH_KEY"])] {
+        let text = job(name)?;
+        let secrets: Vec<_> =
+            text.split(' ').filter_map(|word| word.strip_prefix("secrets.")).collect();
+        assert_eq!(secrets, [&of_state, others].concat());
+    }
+    assert_eq!(environment(&job("plan/talos")?), environment(&job("drift/talos")?));
     Ok(())
 }
 
@@ -69,7 +78,7 @@ fn both_workflows_pass_the_same_settings() -> Outcome {
 fn nothing_is_planned_without_remote_state() -> Outcome {
     let mut tree = Tree::new()?;
     add_unit(&tree, "text")?;
-    let (log, _) = run(&mut tree, "plan", &[("VARIABLES", "{}")])?;
+    let (log, _) = run(&mut tree, "plan/talos", &[("VARIABLES", "{}")])?;
     assert_eq!(log.code, 1, "{log}");
     log.expect_output("Set the variable TG_STATE_BUCKET");
     Ok(())
@@ -93,6 +102,9 @@ fn a_change_is_shown_as_text_and_fails_the_drift_job_until_it_is_applied() -> Ou
     ];
     let mut tree = Tree::new()?;
     add_unit(&tree, MARKUP)?;
+    // These jobs leave out the etcd units. This one cannot be planned.
+    fs::create_dir_all(tree.live("plain/etcd/k8s"))?;
+    fs::write(tree.live("plain/etcd/k8s/terragrunt.hcl"), "terraform { source = \"./absent\" }")?;
     // Records the key that units receive.
     tree.edit(
         &format!("{UNIT}/terragrunt.hcl"),
@@ -106,7 +118,7 @@ fn a_change_is_shown_as_text_and_fails_the_drift_job_until_it_is_applied() -> Ou
            include "#,
     )?;
 
-    let (log, summary) = run(&mut tree, "plan", &settings)?;
+    let (log, summary) = run(&mut tree, "plan/talos", &settings)?;
     log.expect_ok();
     let (first, rest) = log.text.split_once('\n').ok_or("a log")?;
     let token = first.strip_prefix("::stop-commands::").ok_or(first)?;
@@ -118,13 +130,85 @@ fn a_change_is_shown_as_text_and_fails_the_drift_job_until_it_is_applied() -> Ou
     assert_eq!(fs::read_to_string(tree.live("../key"))?, format!("{KEY}\n"));
     assert_eq!(tree.shell("..", "stat -c %a key")?.text, "600\n");
 
-    let (log, summary) = run(&mut tree, "drift", &settings)?;
+    let (log, summary) = run(&mut tree, "drift/talos", &settings)?;
     assert_eq!(log.code, 2, "{log}");
     assert!(summary.contains("(cd unit && terragrunt apply)"), "{summary}");
 
     tree.keep_state_in(&bucket);
     tree.terragrunt(UNIT, &["apply", "-auto-approve"])?.expect_ok();
     tree.unset("TG_STATE_BUCKET");
-    run(&mut tree, "drift", &settings)?.0.expect_ok();
+    run(&mut tree, "drift/talos", &settings)?.0.expect_ok();
     Ok(())
+}
+
+mod soak {
+    use lab::{Family, HostSpec, Release};
+    use tests::{Site, read_only::create_user};
+
+    use super::*;
+    use crate::etcd::RECIPIENT;
+
+    #[test]
+    fn the_etcd_jobs_find_changes_and_drift_without_root_or_a_backup_secret() -> Outcome {
+        let site =
+            Site::new("workflows", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+        let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
+        let (key, mut tree) = (fs::read_to_string(create_user(&site)?)?, Tree::new()?);
+        let hosts: Vec<_> = site.hosts().iter().map(|host| host.address().to_string()).collect();
+        let archives = site.archives().display().to_string();
+        for (name, value) in [
+            ("ETCD_HOSTS", &*hosts.join(",")),
+            ("ETCD_DOWNLOAD_MIRROR", &archives),
+            ("ETCD_DOWNLOAD_SHA256SUMS", &format!("{archives}/SHA256SUMS")),
+            ("ETCD_BACKUP_RECIPIENTS", RECIPIENT),
+            ("ETCD_BACKUP_BUCKET", bucket.name()),
+            ("ETCD_BACKUP_ENDPOINT", &bucket.endpoint()),
+            ("ETCD_BACKUP_ACCESS_KEY_ID", bucket::KEY),
+        ] {
+            tree.set(name, value);
+        }
+        tree.keep_state_in(&bucket);
+        tree.log_in(&site.hosts()[0]);
+        tree.edit("common/etcd.hcl", "# read_only_user", "read_only_user")?;
+        let secrets =
+            format!("backup_secrets = {}", json!({ "s3.secret_access_key": bucket::SECRET }));
+        let script = format!(
+            "rm -r config; mv events ~; umask 077; mkdir -p ~/.config/etcd-secrets; echo \
+             '{secrets}' > ~/.config/etcd-secrets/k8s.tfvars"
+        );
+        tree.shell("etcd", &script)?.expect_ok();
+        tree.all("etcd", &["apply"])?.expect_ok();
+        tree.shell("etcd", "rm -r ~/.config/etcd-secrets")?.expect_ok();
+        tree.unset("TG_SSH_PRIVATE_KEY_FILE");
+
+        let settings = [
+            ("VARIABLES", r#"{"TG_SSH_USER": "drift"}"#),
+            ("AWS_ACCESS_KEY_ID", bucket::KEY),
+            ("AWS_SECRET_ACCESS_KEY", bucket::SECRET),
+            ("SSH_PRIVATE_KEY", &key),
+        ];
+        run(&mut tree, "drift/etcd", &settings)?.0.expect_ok();
+        site.hosts()[1].root_text(&["sed", "-i", "$a# edit", "/etc/etcd/etcd-k8s-2-conf.yaml"])?;
+        site.hosts()[2].root_text(&["systemctl", "stop", "etcd-k8s-3"])?;
+        let (log, _) = run(&mut tree, "drift/etcd", &settings)?;
+        assert_eq!(log.code, 2, "{log}");
+        for words in ["etcd-k8s-2-conf.yaml", "etcd-k8s-3"] {
+            assert!(
+                log.text.lines().any(|line| line.starts_with("k8s: ") && line.contains(words)),
+                "{log}"
+            );
+        }
+        site.hosts()[2].root_text(&["rm", "/etc/etcd-node/report-etcd_cluster-k8s.json"])?;
+        let (log, _) = run(&mut tree, "drift/etcd", &settings)?;
+        assert!(log.code == 2 && log.text.contains("\nk8s: unknown: "), "{log}");
+
+        tree.unset("SSH_PRIVATE_KEY");
+        tree.shell("etcd", "mv ~/events .")?.expect_ok();
+        tree.edit("etcd/k8s/cluster.hcl", "locals {", "locals {\nsnapshot_count = 20000")?;
+        let (log, _) = run(&mut tree, "plan/etcd", &settings)?;
+        log.expect_ok();
+        log.expect_output("one at a time");
+        log.expect_output("will be created");
+        site.down()
+    }
 }

@@ -11,7 +11,7 @@ locals {
     "restart_trigger", "restore", "restore_identity", "restore_passphrase", "restore_secrets", "retire", "server_sans",
     "signed_certificates", "snapshot", "snapshot_count", "snapshot_secrets", "take_over", "take_over_credentials", "timeouts",
     "trusted_roots", "user", "verify_client_name", "wal_dir",
-    "bin_dir", "ca_unit", "certificate_dir", "config_dir",
+    "bin_dir", "ca_unit", "certificate_dir", "config_dir", "read_only_user",
   ]
 
   # A cluster replaces these whole. Merging would add hosts or principals, or mix two sources of one thing.

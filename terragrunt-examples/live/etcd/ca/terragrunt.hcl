@@ -61,6 +61,7 @@ inputs = merge(
   local.etcd.deletion,
   {
     standbys_renew = true
+    read_only_user = lookup(local.etcd, "read_only_user", null)
     restore        = local.is_lost ? merge(local.etcd.restore_kms, { from = "latest", s3 = local.restore_s3 }) : null
   },
   local.settings,

@@ -121,6 +121,7 @@ module "cluster" {
   deletion_protection       = lookup(each.value, "deletion_protection", true)
   delete_data               = lookup(each.value, "delete_data", false)
   forget_unreachable        = lookup(each.value, "forget_unreachable", false)
+  read_only_user            = lookup(each.value, "read_only_user", null)
   timeouts                  = lookup(each.value, "timeouts", {})
   backup                    = lookup(each.value, "backup", null)
   backup_schedule           = lookup(each.value, "backup_schedule", null)
