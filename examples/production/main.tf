@@ -4,6 +4,8 @@ resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { for key in ["1", "2"] : key => { host = var.hosts[key] } }
   active_node = "1"
+
+  read_only_user = var.read_only_user
 }
 
 resource "etcd_cluster" "k8s" {
@@ -19,6 +21,8 @@ resource "etcd_cluster" "k8s" {
   metrics_port          = 2381
   metrics_address       = "node"
   admin_user            = "root"
+
+  read_only_user = var.read_only_user
 
   lifecycle {
     postcondition {
@@ -49,6 +53,8 @@ resource "etcd_client_certificate" "app" {
   cluster       = etcd_cluster.k8s.cluster
   trusted_roots = etcd_cluster.k8s.trusted_roots
   nodes         = { for key, host in var.client_hosts : key => { host = host } }
+
+  read_only_user = var.read_only_user
 }
 
 resource "etcd_backup_schedule" "k8s" {
@@ -57,6 +63,8 @@ resource "etcd_backup_schedule" "k8s" {
   recipients      = [var.recipients.data, var.recipients.restore_test]
   compression     = "zstd"
   secrets_version = 1
+
+  read_only_user = var.read_only_user
 
   s3 {
     bucket            = var.bucket.name
@@ -91,6 +99,8 @@ resource "etcd_backup_schedule" "ca" {
   issuer          = etcd_step_ca.main.issuer
   recipients      = [var.recipients.ca]
   secrets_version = 1
+
+  read_only_user = var.read_only_user
 
   s3 {
     bucket            = var.bucket.name

@@ -5,8 +5,14 @@ terraform {
   }
 }
 
+variable "ssh_user" {
+  description = "A user with sudo, or read_only_user together with ETCD_READ_ONLY=true."
+  type        = string
+  default     = "ops"
+}
+
 provider "etcd" {
   ssh {
-    user = "ops"
+    user = var.ssh_user
   }
 }

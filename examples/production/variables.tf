@@ -24,7 +24,21 @@ variable "access_key_ids" {
 }
 
 variable "secrets" {
-  description = "The secrets of those keys, the restore test's identity, and the URL of a dead man's switch."
-  type        = object({ write = string, delete = string, read = string, ca = string, identity = string, ping_url = string })
-  ephemeral   = true
+  description = "The secrets of those keys, the restore test's identity, and the URL of a dead man's switch. Only an apply needs them."
+  type = object({
+    write    = optional(string)
+    delete   = optional(string)
+    read     = optional(string)
+    ca       = optional(string)
+    identity = optional(string)
+    ping_url = optional(string)
+  })
+  default   = {}
+  ephemeral = true
+}
+
+variable "read_only_user" {
+  description = "The user of the nightly drift check. The guide \"Plan without root\" creates it."
+  type        = string
+  default     = null
 }

@@ -54,7 +54,10 @@ const CLUSTER: &[Group<'static>] = &[
             "release_sha256",
         ],
     ),
-    ("Maintenance", &["defragmentation_hour", "restart_trigger", "renew_trigger", "timeouts"]),
+    (
+        "Maintenance",
+        &["defragmentation_hour", "restart_trigger", "renew_trigger", "read_only_user", "timeouts"],
+    ),
     ("Restore and destroy", &["restore", "final_snapshot", "delete_data", "forget_unreachable"]),
     (
         "Takeover and migration",

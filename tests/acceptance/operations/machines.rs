@@ -114,7 +114,6 @@ fn all_hosts_get_new_addresses_and_no_write_is_lost() -> Outcome {
 
 mod soak {
     use lab::{HostSpec, Release};
-    use tests::cluster::while_writing;
 
     use super::*;
     use crate::operations::nodes::on;

@@ -1,6 +1,7 @@
 //! `examples/production` on real hosts: its reports are true, whatever happens to it.
 
 mod changes;
+mod read_only;
 mod reports;
 mod runbooks;
 mod tampering;

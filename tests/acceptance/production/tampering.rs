@@ -1,7 +1,8 @@
 //! Every manual change is reported, and one apply restores the behaviour or refuses with a way out.
 //!
 //! The changes are generated from a comparison of the host's file system before and after the first
-//! apply, so a file that a later release adds is tested without being listed.
+//! apply, so a file that a later release adds is tested without being listed. The read-only login
+//! must plan the same repairs as root.
 
 use std::{collections::BTreeMap, error::Error, io::Write as _};
 
@@ -10,6 +11,7 @@ use tests::Outcome;
 use super::{
     HELPER, Production,
     changes::{Change, LIST_PATHS, MARK, Verb},
+    read_only::{UNKNOWN, findings},
 };
 
 const SAVED: &str = "/var/tmp/saved.tar";
@@ -30,9 +32,18 @@ fn paths(production: &Production) -> Result<BTreeMap<String, String>, Box<dyn Er
     Ok(lines.map(|(path, about)| (path.to_owned(), about.trim().to_owned())).collect())
 }
 
+/// Whether the read-only login needs the path, and may therefore report only that it cannot
+/// observe.
+fn is_of_login(change: &Change) -> bool {
+    ["/opt/etcd-node", "/etc/etcd-node", "/etc/sudoers.d"]
+        .iter()
+        .any(|start| change.path.starts_with(start))
+}
+
 impl Trial {
     fn start(name: &str) -> Result<Self, Box<dyn Error>> {
-        let production = Production::prepared(name)?;
+        let production = Production::prepared(name)?.with_read_only_user()?;
+        production.admit(Some("drift"))?;
         let before = paths(&production)?;
         let production = production.applied()?;
         production.expect_quiet_plan()?;
@@ -62,7 +73,9 @@ impl Trial {
         while !open.is_empty() {
             let mut batch: Vec<Change> = Vec::new();
             open.retain(|change| {
-                let waits = batch.iter().any(|other| other.interferes_with(change));
+                let waits = batch.iter().any(|other| {
+                    other.interferes_with(change) || is_of_login(other) != is_of_login(change)
+                });
                 batch.extend((!waits).then(|| change.clone()));
                 waits
             });
@@ -93,7 +106,12 @@ impl Trial {
         let script: Vec<String> = batch.iter().map(Change::script).collect();
         production.shell(&format!("{}\nsystemctl daemon-reload", script.join("\n")))?;
 
-        let apply = site.apply()?;
+        let (read_only, apply) = (production.read_only_plan()?, site.apply()?);
+        if read_only.text.contains(UNKNOWN) {
+            assert!(is_of_login(&batch[0]), "{batch:?}: {read_only}");
+        } else {
+            assert_eq!(findings(&read_only), findings(&apply), "{batch:?}");
+        }
         let is_reported = !apply.text.contains("No changes.");
         let now = paths(production)?;
         let edited = production.shell(&format!("grep -lsx -d skip {MARK} {targets} || true"))?;

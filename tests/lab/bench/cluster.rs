@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use super::{Error, Figures, Goal, baseline, memory, place};
+use crate::Host;
 use crate::command::command;
 use crate::home::Home;
 use crate::peers::provider::Provider;
@@ -41,6 +42,7 @@ pub(super) fn measure(
     let host = &lab.hosts()[0];
     let status = place.on_call("status", host, &["status"])?;
     let discovery = place.on_call("discovery", host, &["discover", &host.address().to_string()])?;
+    let (read_only, as_root) = plans_with_both_logins(&place, lab.hosts())?;
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
@@ -52,6 +54,8 @@ pub(super) fn measure(
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
     figures.seconds("First plan after the creation", Goal::None, first_plan, Some(baseline));
     figures.seconds("Plan without changes", Goal::Ratio(1.7), plan, Some(baseline));
+    let what = "Plan of 2 clusters through the read-only login";
+    figures.seconds(what, Goal::Ratio(1.0), read_only, Some(("the plan as root", as_root)));
     let baseline = Some(("one SSH login", login));
     figures.seconds("Status of 2 clusters", Goal::None, status, baseline);
     figures.seconds(
@@ -64,6 +68,20 @@ pub(super) fn measure(
     figures.add((what, "ms", handshake * 1000.0), Goal::None, None);
     figures.add(("Resident memory in apply", "MiB", peak), Goal::Limit(64.0), None);
     Ok(())
+}
+
+/// Seconds for a plan through the read-only login, and as root.
+fn plans_with_both_logins(place: &place::Place<'_>, hosts: &[Host]) -> Result<(f64, f64), Error> {
+    let script = "useradd -m -p '*' drift; cp -r ~root/.ssh ~drift; chown -R drift ~drift";
+    for host in hosts {
+        host.root_text(&["sh", "-ec", script])?;
+    }
+    let all =
+        ["-var=desired={more_clusters=1}", "-var=read_only_user=drift", "-var=read_only=true"];
+    place.apply("read-only login", &all[..2])?;
+    // An unknown status would differ from the state.
+    place.plan("read-only refresh", &[&all[..], &["-refresh-only"]].concat())?;
+    Ok((place.plan("read-only plan", &all)?, place.plan("plan", &all[..2])?))
 }
 
 /// Seconds from the provider's start until it prints its handshake line.

@@ -67,9 +67,21 @@ variable "restore" {
   default     = null
 }
 
+variable "read_only_user" {
+  type    = string
+  default = null
+}
+
+variable "read_only" {
+  type    = bool
+  default = false
+}
+
 provider "etcd" {
+  read_only = var.read_only
+
   ssh {
-    user             = "root"
+    user             = var.read_only ? var.read_only_user : "root"
     private_key_file = var.private_key_file
     known_hosts_file = var.known_hosts_file
   }
@@ -83,13 +95,15 @@ locals {
 }
 
 resource "etcd_step_ca" "main" {
-  name        = "main"
-  nodes       = { for key in var.desired.ca_nodes : key => { host = var.hosts[key - 1] } }
-  active_node = var.desired.active_node
+  name           = "main"
+  read_only_user = var.read_only_user
+  nodes          = { for key in var.desired.ca_nodes : key => { host = var.hosts[key - 1] } }
+  active_node    = var.desired.active_node
 }
 
 resource "etcd_cluster" "first" {
   name                = "first"
+  read_only_user      = var.read_only_user
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
   quota_backend_bytes = var.desired.quota_backend_bytes
@@ -126,6 +140,7 @@ resource "etcd_cluster" "first" {
 resource "etcd_cluster" "more" {
   count               = var.desired.more_clusters
   name                = "more-${count.index}"
+  read_only_user      = var.read_only_user
   issuer              = etcd_step_ca.main.issuer
   nodes               = { for i in range(3) : tostring(i + 1) => { host = var.hosts[(3 * count.index + i) % var.desired.spread_over] } }
   client_port         = 2479 + 2 * count.index
