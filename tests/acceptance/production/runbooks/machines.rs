@@ -79,7 +79,8 @@ mod soak {
         operator.expect_working("blue")?;
 
         let before = member_id(&operator, 3)?;
-        let disk = "etc/etcd* etc/systemd/system etc/passwd etc/group opt srv var/lib/etcd*";
+        let disk =
+            "etc/etcd etc/etcd-node etc/systemd/system etc/passwd etc/group opt srv var/lib/etcd*";
         while_stopped(&format!("cd /; tar -cSf /root/disk.tar {disk}"))?;
         let [from, to] =
             [3, 4].map(|host| operator.host(host).root_directory().join("root/disk.tar"));

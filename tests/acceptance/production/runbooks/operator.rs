@@ -33,7 +33,8 @@ terraform-provider-etcd() { "$PROVIDER" "$@" --identity "$KEY" --known-hosts "$K
 const REINSTALL: &str = "
 systemctl stop 'etcd-*' 'step-*'
 find /etc/systemd/system /etc/tmpfiles.d '(' -name '*etcd*' -o -name 'step*' ')' -delete
-rm -rf /etc/etcd* /etc/step-ca /opt/* /var/lib/etcd* /var/log/etcd* /srv/etcd/*
+rm -rf /etc/etcd /etc/etcd-node /etc/etcd-client /etc/step-ca
+rm -rf /opt/* /var/lib/etcd* /var/log/etcd* /srv/etcd/*
 userdel etcd-k8s; systemctl daemon-reload";
 
 pub(super) struct Operator {
