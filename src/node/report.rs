@@ -2,6 +2,8 @@
 //!
 //! It is a privilege boundary: it reads no argument and no input, writes no file and takes no lock.
 
+use std::time::Duration;
+
 use formats::report::{FORMAT, PREFIX, Record};
 use futures::future::{OptionFuture, join, join_all};
 use prost::Message as _;
@@ -12,9 +14,12 @@ use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     observe,
-    proto::{Failure, RecordedCalls, Report, ReportEntry},
+    proto::{Failure, RecordedCalls, Report, ReportEntry, failure::Kind},
     state::ledger::Ledger,
 };
+
+/// Enough for a hung member. One resource's hung file system must not make the host look dead.
+const TIMEOUT: Duration = Duration::from_secs(26);
 
 pub(crate) async fn run() -> Result<String, Failed> {
     // sudo sets it, and its caller cannot. Without sudo, the caller has gained no right.
@@ -24,7 +29,7 @@ pub(crate) async fn run() -> Result<String, Failed> {
     let (mut report, mut entries) = (Report::default(), Vec::new());
     for owner in ledger.owners.keys() {
         match recorded(&root, &ledger, owner, caller.as_deref()) {
-            Some((written_by, calls)) => entries.push(entry(&root, written_by, calls)),
+            Some((revision, calls)) => entries.push(entry(&root, revision, calls)),
             None => report.unreported.push(owner.clone()),
         }
     }
@@ -42,7 +47,7 @@ fn recorded(
     ledger: &Ledger,
     owner: &str,
     caller: Option<&str>,
-) -> Option<(String, RecordedCalls)> {
+) -> Option<(u32, RecordedCalls)> {
     let path = Record::path(owner);
     let (_, expected, pending) = ledger.find(&path, &[])?;
     let content = bounded::read(&root.at(&path)).ok()?.bytes;
@@ -53,19 +58,27 @@ fn recorded(
     let record: Record = serde_json::from_slice(&content).ok()?;
     let calls = RecordedCalls::decode(&*hex::decode(record.calls).ok()?).ok()?;
     let is_permitted = caller.is_none_or(|user| user == record.user);
-    (record.format == FORMAT && is_permitted).then_some((record.written_by, calls))
+    (record.format == FORMAT && is_permitted).then_some((record.revision, calls))
 }
 
-async fn entry(root: &Root, written_by: String, calls: RecordedCalls) -> ReportEntry {
-    let facts = calls.observe.clone().map(|request| Box::pin(observe::observe(root, request)));
-    let rules = calls.read_rbac.as_ref().map(|request| Box::pin(rbac::read(root, request)));
+async fn entry(root: &Root, revision: u32, calls: RecordedCalls) -> ReportEntry {
+    let facts =
+        calls.observe.clone().map(|request| in_time(Box::pin(observe::observe(root, request))));
+    let rules =
+        calls.read_rbac.as_ref().map(|request| in_time(Box::pin(rbac::read(root, request))));
     let (facts, rules) = join(OptionFuture::from(facts), OptionFuture::from(rules)).await;
     let ((mut facts, facts_failure), (rbac, rbac_failure)) = (split(facts), split(rules));
     // The settings of a CA's clusters are in other states.
     for ca in facts.iter_mut().flat_map(|facts| &mut facts.cas) {
         ca.consumers.iter_mut().for_each(|consumer| consumer.record.clear());
     }
-    ReportEntry { written_by, calls: Some(calls), facts, facts_failure, rbac, rbac_failure }
+    ReportEntry { revision, calls: Some(calls), facts, facts_failure, rbac, rbac_failure }
+}
+
+async fn in_time<T>(call: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
+    tokio::time::timeout(TIMEOUT, call).await.unwrap_or_else(|_| {
+        Err(Failed::new(Kind::Deadline, "", format!("it took more than {} s", TIMEOUT.as_secs())))
+    })
 }
 
 fn split<T>(result: Option<Result<T, Failed>>) -> (Option<T>, Option<Failure>) {

@@ -17,13 +17,14 @@ use crate::etcd::member::TIMER_HELPER;
 pub const FORMAT: u32 = 1;
 /// Starts the line that has the report. Login scripts may print others.
 pub const PREFIX: &str = "ETCD-NODE-REPORT ";
-/// A record of another version is not used, because its helper may observe less.
-pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Raise it when a refresh needs a fact that older helpers leave out of the same request. Each
+/// resource with a record is then unknown, until an apply has updated the record and the helper.
+pub const REVISION: u32 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     pub format: u32,
-    pub written_by: String,
+    pub revision: u32,
     /// The only user besides root who gets this resource's facts.
     pub user: String,
     /// The message `RecordedCalls`, in hex.
@@ -34,7 +35,7 @@ impl Record {
     pub fn new(user: &str, calls: &[u8]) -> Self {
         Self {
             format: FORMAT,
-            written_by: VERSION.to_owned(),
+            revision: REVISION,
             user: user.to_owned(),
             calls: hex::encode(calls),
         }

@@ -12,7 +12,7 @@ jobs:
   etcd:
     # Its key runs one fixed command. Let this environment read only the states below etcd/.
     environment: etcd-drift
-    if: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') || startsWith('live/', vars.UNITS_DIRECTORY) }}
+    if: ${{ !contains(vars.UNITS_DIRECTORY, 'live/clusters') }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:
@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - name: Check the etcd units
         run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true "$GITHUB_WORKSPACE/live/nightly.sh"
-        working-directory: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
+        working-directory: ${{ contains(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
@@ -31,7 +31,7 @@ jobs:
   talos:
     # These states hold the administrators' secrets. Restrict this environment to the default branch.
     environment: drift
-    if: ${{ !startsWith(vars.UNITS_DIRECTORY, 'live/etcd') }}
+    if: ${{ !contains(vars.UNITS_DIRECTORY, 'live/etcd') }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:

@@ -11,7 +11,7 @@ jobs:
   etcd:
     # A preview needs no SSH key and no backup secret. Let this environment read only the states below etcd/.
     environment: etcd-plan
-    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && (startsWith(vars.UNITS_DIRECTORY, 'live/etcd') || startsWith('live/', vars.UNITS_DIRECTORY)) }}
+    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && !contains(vars.UNITS_DIRECTORY, 'live/clusters') }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:
@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - name: Preview the etcd units
         run: bash "$GITHUB_WORKSPACE/.github/run.sh" env ETCD_READ_ONLY=true terragrunt run --all plan -- -refresh=false
-        working-directory: ${{ startsWith(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
+        working-directory: ${{ contains(vars.UNITS_DIRECTORY, 'live/etcd') && vars.UNITS_DIRECTORY || 'live/etcd' }}
         env:
           VARIABLES: ${{ toJSON(vars) }}
           AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}
@@ -29,7 +29,7 @@ jobs:
   talos:
     # The code of the pull request can read the administrators' secrets in these states. Require a reviewer for this environment.
     environment: plan
-    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && !startsWith(vars.UNITS_DIRECTORY, 'live/etcd') }}
+    if: ${{ github.event.pull_request.head.repo.full_name == github.repository && !contains(vars.UNITS_DIRECTORY, 'live/etcd') }}
     runs-on: self-hosted
     timeout-minutes: 30
     steps:

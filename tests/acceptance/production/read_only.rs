@@ -128,7 +128,9 @@ fn expect_secrets_to_stay(production: &Production) -> Outcome {
     let identity = fs::read_to_string(production.site.directory().join("test/identity.txt"))?;
     let key = bucket::SECRET;
     let partial = json!({ "write": key, "delete": key, "read": key, "identity": identity });
-    for (secrets, name) in [(json!({}), "s3.secret_access_key"), (partial, "ping.success_url")] {
+    for (secrets, name) in
+        [(json!({ "write": "" }), "s3.secret_access_key"), (partial, "ping.success_url")]
+    {
         let secrets = format!("-var=secrets={secrets}");
         let apply = production.site.run(&["apply", "-auto-approve", "-no-color", &secrets])?;
         apply.expect_output("Error: Missing secret");

@@ -680,7 +680,6 @@ impl Sent for proto::Report {
 }
 impl Sent for proto::ReportEntry {
     fn make_printable(&mut self) {
-        self.written_by.make_printable();
         self.calls.make_printable();
         self.facts.make_printable();
         self.facts_failure.make_printable();

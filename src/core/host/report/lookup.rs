@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use formats::report::VERSION;
+use formats::report::REVISION;
 
 use crate::{
     NodeErrorKind,
@@ -24,10 +24,7 @@ pub(crate) trait Question: Sync {
 }
 
 pub(super) fn unrecorded() -> NodeErrorKind {
-    NodeErrorKind::NotReported(
-        "no apply of this provider version has recorded this observation for the read-only login"
-            .to_owned(),
-    )
+    NodeErrorKind::NotReported("no apply has recorded this observation for this user".to_owned())
 }
 
 fn take_from<T>(
@@ -35,7 +32,7 @@ fn take_from<T>(
     matches: impl Fn(&RecordedCalls) -> bool,
     take: impl Fn(&mut ReportEntry) -> (Option<T>, Option<Failure>),
 ) -> Answer<T> {
-    let mut current = report.entries.iter_mut().filter(|entry| entry.written_by == VERSION);
+    let mut current = report.entries.iter_mut().filter(|entry| entry.revision == REVISION);
     match current.find(|entry| entry.calls.as_ref().is_some_and(&matches)).map(take) {
         None => Some(Err(unrecorded())),
         Some((_, Some(failure))) => Some(Err(NodeErrorKind::Failed(Box::new(failure)))),
@@ -61,10 +58,12 @@ fn ledger(report: &Report) -> Answer<ObserveResponse> {
     let named = |owner: &String| OwnerFact { owner: owner.clone(), ..OwnerFact::default() };
     let mut owners: Vec<_> = report.unreported.iter().map(named).collect();
     for entry in &report.entries {
-        if let Some(failure) = &entry.facts_failure {
-            return Some(Err(NodeErrorKind::Failed(Box::new(failure.clone()))));
+        if entry.facts_failure.is_some() {
+            let requests = entry.calls.iter().filter_map(|calls| calls.observe.as_ref());
+            owners.extend(requests.flat_map(|request| &request.owners).map(named));
+        } else {
+            owners.extend_from_slice(&entry.facts.as_ref()?.owners);
         }
-        owners.extend_from_slice(&entry.facts.as_ref()?.owners);
     }
     Some(Ok(ObserveResponse { owners, ..ObserveResponse::default() }))
 }
@@ -111,9 +110,9 @@ mod tests {
         ObserveRequest { files: files.collect(), ..ObserveRequest::default() }
     }
 
-    fn report(written_by: &str) -> Report {
+    fn report(revision: u32) -> Report {
         let entry = ReportEntry {
-            written_by: written_by.to_owned(),
+            revision,
             calls: Some(RecordedCalls {
                 observe: Some(request(&["/a", "/b"], false)),
                 read_rbac: None,
@@ -126,21 +125,21 @@ mod tests {
 
     #[test]
     fn a_response_is_used_once() {
-        let (asked, mut report) = (request(&["/b"], false), report(VERSION));
+        let (asked, mut report) = (request(&["/b"], false), report(REVISION));
         assert!(matches!(asked.take(&mut report, Duration::ZERO), Some(Ok(_))));
         assert!(asked.take(&mut report, Duration::ZERO).is_none());
     }
 
     #[test]
-    fn a_fact_that_was_not_recorded_or_another_version_gets_no_response() {
+    fn a_fact_that_was_not_recorded_or_another_revision_gets_no_response() {
         let with_unit = ObserveRequest { units: vec!["a.timer".to_owned()], ..request(&[], false) };
-        for (asked, version) in [
-            (request(&["/a", "/c"], false), VERSION),
-            (request(&["/a"], true), VERSION),
-            (with_unit, VERSION),
-            (request(&["/a"], false), "0.0.1"),
+        for (asked, revision) in [
+            (request(&["/a", "/c"], false), REVISION),
+            (request(&["/a"], true), REVISION),
+            (with_unit, REVISION),
+            (request(&["/a"], false), REVISION - 1),
         ] {
-            let answer = asked.take(&mut report(version), Duration::ZERO);
+            let answer = asked.take(&mut report(revision), Duration::ZERO);
             assert!(matches!(answer, Some(Err(NodeErrorKind::NotReported(_)))), "{asked:?}");
         }
     }

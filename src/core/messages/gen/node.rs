@@ -2864,9 +2864,9 @@ pub struct Report {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReportEntry {
-    /// The version of the provider that recorded the calls.
-    #[prost(string, tag = "1")]
-    pub written_by: ::prost::alloc::string::String,
+    /// As in the record.
+    #[prost(uint32, tag = "1")]
+    pub revision: u32,
     #[prost(message, optional, tag = "2")]
     pub calls: ::core::option::Option<RecordedCalls>,
     /// Each call has either a response or a failure.

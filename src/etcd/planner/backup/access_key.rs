@@ -3,6 +3,8 @@
 use formats::{backup::Credentials, text::word};
 use model::{Attr, Block, Model, Problems};
 
+use crate::config::secrets::is_unset;
+
 /// Flatten it with [`AccessKey::described`].
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct AccessKey {
@@ -53,7 +55,7 @@ impl AccessKey {
     /// Such a key must be refused where it is used, because the SDK would silently fall back to
     /// other credentials. Call it only on configurations: plans and states contain no secrets.
     pub fn lacks_secret(&self) -> bool {
-        self.access_key_id.known().is_some() && self.secret_access_key.is_null()
+        self.access_key_id.known().is_some() && is_unset(&self.secret_access_key)
     }
 
     /// Rejects a secret without its ID.

@@ -12,7 +12,7 @@ use super::{
     keys::{Keys, Passphrase, describe_kms_key},
     s3::{S3KeylessUpload, S3Upload},
 };
-use crate::config::secrets::Missing;
+use crate::config::secrets::{Missing, is_unset};
 
 /// What a snapshot and a schedule share. A schedule flattens it with [`Storage::on_hosts`].
 #[derive(Clone, Debug, Default, PartialEq, Model)]
@@ -118,7 +118,7 @@ impl Storage {
             )
             .and(
                 "passphrase.value",
-                self.passphrase.known().is_some_and(|block| block.value.is_null()),
+                self.passphrase.known().is_some_and(|block| is_unset(&block.value)),
             )
     }
 

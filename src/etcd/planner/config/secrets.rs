@@ -3,8 +3,13 @@
 //! A job that only plans, as for a pull request, gets no secret. So a missing one is a warning in
 //! a plan that would use it, and an error in the apply, before the resource's first change.
 
-use model::{Problem, Problems};
+use model::{Attr, Problem, Problems};
 use planning::text::sentence;
+
+/// CI systems pass a secret that they do not have as an empty string.
+pub fn is_unset(secret: &Attr<String>) -> bool {
+    secret.is_null() || secret.known().is_some_and(|text| text.trim().is_empty())
+}
 
 /// What each is called in messages, such as `s3.secret_access_key`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 use model::Problem;
 
 use super::{Config, Manifest, Step, View, plan};
-use crate::config::secrets::Missing;
+use crate::config::secrets::{Missing, is_unset};
 
 impl Config {
     /// The secrets that its other attributes call for.
@@ -20,8 +20,8 @@ impl Config {
                 "rehearsal.kms_credentials.secret_access_key",
                 rehearsal.kms_credentials.or_default().key.lacks_secret(),
             )
-            .and("rehearsal.identity", decrypts && rehearsal.identity.is_null())
-            .and("proxy.url", self.proxy.known().is_some_and(|proxy| proxy.url.is_null()))
+            .and("rehearsal.identity", decrypts && is_unset(&rehearsal.identity))
+            .and("proxy.url", self.proxy.known().is_some_and(|proxy| is_unset(&proxy.url)))
     }
 
     /// The names of the secrets that are set, although nothing calls for them.
@@ -34,17 +34,20 @@ impl Config {
             ("proxy.no_proxy", proxy.no_proxy),
         ];
         all.into_iter()
-            .filter(|(_, value)| !value.is_null())
+            .filter(|(_, value)| !is_unset(value))
             .map(|(name, _)| name.to_owned())
             .collect()
     }
 
     /// Whether a `ping` block has no URL.
     pub fn lacks_pings(&self) -> bool {
-        self.ping.known().is_some_and(|ping| *ping == super::PingConfig::default())
+        self.ping.known().is_some_and(|ping| {
+            [&ping.success_url, &ping.failure_url, &ping.rehearsal_url].into_iter().all(is_unset)
+        })
     }
 
-    /// Refuses to drop an optional secret whose block and `secrets_version` have stayed.
+    /// Refuses to drop an optional secret whose block has stayed. A new `secrets_version` may drop
+    /// some, but never all URLs of `ping`.
     pub fn keeps_stored_secrets(&self, view: &View) -> Result<(), Problem> {
         let given = self.optional_secrets();
         let has_block = |name: &str| {
@@ -54,18 +57,19 @@ impl Config {
         let version = view.desired.secrets_version;
         let manifests =
             owners.filter_map(|owner| serde_json::from_str::<Manifest>(&owner.manifest).ok());
-        for manifest in manifests.filter(|one| version.is_some() && one.secrets_version == version)
-        {
-            let is_unlisted = manifest.optional_secrets.is_none() && self.lacks_pings();
-            let mut missing = Missing::default().and("a URL in ping", is_unlisted);
-            for name in manifest.optional_secrets.iter().flatten() {
+        for manifest in manifests.filter(|one| version.and(one.secrets_version).is_some()) {
+            let stored = manifest.optional_secrets.as_ref();
+            let had_pings =
+                stored.is_none_or(|names| names.iter().any(|name| name.starts_with("ping.")));
+            let mut missing =
+                Missing::default().and("a URL in ping", had_pings && self.lacks_pings());
+            for name in stored.into_iter().flatten().filter(|_| manifest.secrets_version == version)
+            {
                 missing = missing.and(name, has_block(name) && !given.contains(name));
             }
-            missing.require().map_err(|error| {
-                error.with_hint(
-                    "Set it for the apply. To remove it from the hosts, increase secrets_version.",
-                )
-            })?;
+            let hint = "Set it for the apply. To remove it from the hosts, increase \
+                        secrets_version, and remove its block if that is empty.";
+            missing.require().map_err(|error| error.with_hint(hint))?;
         }
         Ok(())
     }

@@ -59,7 +59,10 @@ impl Fleet {
         let is_drained = exposed[0].problems.iter().any(|problem| problem.kind == Kind::Drained);
         let symptom =
             Symptom::new(if is_drained { Kind::Drained } else { Kind::MemberUnhealthy }, sentence);
-        let unreachable_ca = self.authorities.iter().find(|ca| ca.health == Health::Unknown);
+        let unreachable_ca = self
+            .authorities
+            .iter()
+            .find(|ca| ca.problems.iter().any(|problem| problem.kind == Kind::HostsUnreachable));
         let first = unreachable_ca.map(|ca| format!(" Before that, recover CA {}.", ca.name));
         let remedy = symptom.remedy().to_owned() + &first.unwrap_or_default();
         Some(symptom.hint(remedy))

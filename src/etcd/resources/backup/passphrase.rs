@@ -8,7 +8,9 @@ use runtime::diagnostics::sentence;
 /// Validates the passphrase of a configuration, if it is known.
 pub(crate) fn check(config: &Storage) -> Problems {
     let mut problems = Problems::new();
-    let Some(Err(error)) = config.passphrase().as_deref().map(store::check_passphrase) else {
+    let Some(Err(error)) =
+        config.passphrase().as_deref().filter(|text| !text.is_empty()).map(store::check_passphrase)
+    else {
         return problems;
     };
     let detail = format!("{} Nothing was changed.", sentence(&error.to_string()));

@@ -101,11 +101,18 @@ impl Kind for EtcdBackupSchedule {
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,
-        _config: &Config,
+        config: &Config,
         _planned: &mut Config,
         diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
+        // Otherwise `check_plan` warns.
+        if config.missing_secrets().cause().is_none()
+            && writes_secrets(view)
+            && let Err(refusal) = config.keeps_stored_secrets(view)
+        {
+            diagnostics.push(refusal).severity = model::Severity::Warning;
+        }
         if needs_other_paths(view) {
             let configured = &view.desired;
             let request = |key: &_| Self::request(configured, key, stage);

@@ -38,7 +38,18 @@ pub(super) async fn defer(job: &Job<'_>, key: &NodeKey) -> Result<(), HostError>
 
 async fn observe(job: &Job<'_>, key: &NodeKey, unit: &str) -> Result<UnitFact, HostError> {
     let request = ObserveRequest { units: vec![unit.to_owned()], ..ObserveRequest::default() };
-    Ok(job.target.hosts.observe(key, request).await?.units.pop().unwrap_or_default())
+    loop {
+        match job.target.hosts.observe(key, request.clone()).await {
+            Err(error) if is_transient(job, &error) => tokio::time::sleep(SETTLING_TIME).await,
+            response => return Ok(response?.units.pop().unwrap_or_default()),
+        }
+    }
+}
+
+/// Such a call is repeated here. A retry of the whole step would skip a unit that its reload has
+/// broken.
+fn is_transient(job: &Job<'_>, error: &HostError) -> bool {
+    job.target.hosts.retry(error) == Retry::Transient
 }
 
 fn is_running(unit: &UnitFact) -> bool {
@@ -50,6 +61,9 @@ async fn survives(job: &Job<'_>, key: &NodeKey, unit: &str) -> Result<bool, Host
     let service = format!("{}.service", reload_stem(job.desired));
     match control(job, key, &service, Verb::Start).await {
         Err(error) if error.failed_with(Kind::UnitFailed) => return Ok(false),
+        Err(error) if is_transient(job, &error) && !is_running(&observe(job, key, unit).await?) => {
+            return Ok(false);
+        }
         other => other?,
     }
     let first = observe(job, key, unit).await?;
@@ -66,15 +80,7 @@ pub(super) async fn run(
 ) -> Result<Ensure, HostError> {
     let before = observe(job, key, unit).await?;
     let has_failed = if is_running(&before) {
-        // A retry of the whole step would skip a unit that this reload has broken.
-        loop {
-            match survives(job, key, unit).await {
-                Err(error) if job.target.hosts.retry(&error) == Retry::Transient => {
-                    tokio::time::sleep(SETTLING_TIME).await;
-                }
-                survived => break !survived?,
-            }
-        }
+        !survives(job, key, unit).await?
     } else {
         is_resumed && ActiveState::parse(&before.active_state) != ActiveState::Inactive
     };

@@ -96,6 +96,10 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 /// unreachable, because the issuer may be a placeholder.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
     let desired = &target.desired;
+    if target.ca.context().logins.is_read_only() {
+        // The apply asks with the full login.
+        return None;
+    }
     let mut entries = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
         let warning = Problem::warning(
             format!("The CA {} is unreachable", desired.issuer.name),

@@ -72,9 +72,16 @@ impl HostAccess {
     /// One problem for each of `hosts` that failed in `results`.
     pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Symptom> {
         let problem = |node: &NodeConfig| {
-            let reason = self.reachable_target(node, results).err()?.reason;
-            let sentence = format!("{} is unreachable: {reason}", node.host);
-            Some(Symptom::new(Kind::HostsUnreachable, sentence))
+            let Unobserved { reason, is_unreported } =
+                self.reachable_target(node, results).err()?;
+            Some(if is_unreported {
+                Symptom::new(Kind::NotReported, reason)
+            } else {
+                Symptom::new(
+                    Kind::HostsUnreachable,
+                    format!("{} is unreachable: {reason}", node.host),
+                )
+            })
         };
         hosts.iter().filter_map(problem).collect()
     }

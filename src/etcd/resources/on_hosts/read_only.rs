@@ -66,7 +66,10 @@ pub(super) async fn record<K: Kind>(
     change: &Change<K::Config>,
     outcome: &mut Outcome<K::Config>,
 ) {
-    let is_due = !outcome.diagnostics.has_errors() && is_due::<K>(change);
+    // A failed step must not keep the former user's access open.
+    let has_failed = outcome.diagnostics.has_errors();
+    let [was, now] = [&change.prior, &change.planned].map(|values| &values.common().read_only_user);
+    let is_due = if has_failed { !was.is_null() && was != now } else { is_due::<K>(change) };
     let Some(state) = outcome.state.as_ref().filter(|_| is_due) else { return };
     let Ok(target) = ready(setup).and_then(|context| Target::read::<K>(&context, state)) else {
         return;
@@ -76,7 +79,8 @@ pub(super) async fn record<K: Kind>(
     for (key, host) in
         installed(&mut observed.hosts).filter(|(key, _)| desired.nodes().contains_key(*key))
     {
-        let items = read_only::items(&desired.owner(), files::<K>(state, desired, key));
+        let files = if has_failed { Vec::new() } else { files::<K>(state, desired, key) };
+        let items = read_only::items(&desired.owner(), files);
         writes.push(async move {
             let written = ensure(hosts, key, writing(desired, items, None)).await;
             written.map(|_| host.read_only_login = LoginFiles::default())

@@ -30,6 +30,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// cloud-init's `power_state` reboots only after cloud-init has exited.
 const REBOOT_GRACE: Duration = Duration::from_secs(3);
 
+/// How long cloud-init may take to set a password after sshd has started.
+const PASSWORD_GRACE: Duration = Duration::from_mins(1);
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits until each host accepts the login and has finished cloud-init. Returns a warning for each
@@ -44,7 +46,8 @@ pub(super) async fn wait(
     let waits = nodes.iter().map(|(key, node)| async move {
         let target = context.target(node).ok()?;
         let mut reason = "it did not answer".to_owned();
-        let ready = until_ready(context, &target, node.machine.is_some(), &mut reason);
+        let evidence = if node.machine.is_some() { Boot::Possible } else { Boot::Unlikely };
+        let ready = until_ready(context, &target, evidence, &mut reason);
         let mut stop = context.stop.subscribe();
         tokio::select! {
             _ = stop.wait_for(|is_stopped| *is_stopped) => return None,
@@ -62,19 +65,30 @@ pub(super) async fn wait(
     diagnostics
 }
 
+/// Whether a host is booting, and may therefore accept a password that it has rejected. On any
+/// other host, more attempts would lock the account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Boot {
+    Unlikely,
+    /// Its node has `machine`, which is worth one more attempt.
+    Possible,
+    /// It was also unreachable during this wait.
+    Observed,
+}
+
 async fn until_ready(
     context: &Context,
     target: &SshTarget,
-    is_new: bool,
+    mut boot: Boot,
     last_reason: &mut String,
 ) {
     let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
     let mut has_waited = false;
     loop {
-        let mut obstacle = check(context, target, is_new, has_waited).await;
+        let mut obstacle = check(context, target, &mut boot, has_waited).await;
         if obstacle.is_none() && has_waited {
             sleep(REBOOT_GRACE).await;
-            obstacle = check(context, target, is_new, true).await;
+            obstacle = check(context, target, &mut boot, true).await;
         }
         let Some(reason) = obstacle else { return };
         let elapsed_s = started.elapsed().as_secs();
@@ -89,13 +103,25 @@ async fn until_ready(
 async fn check(
     context: &Context,
     target: &SshTarget,
-    is_new: bool,
+    boot: &mut Boot,
     is_booting: bool,
 ) -> Option<String> {
-    let node = match context.pool.retry(target, is_new).await {
+    let mut login = context.pool.retry(target, *boot == Boot::Observed).await;
+    if *boot == Boot::Possible
+        && login.as_ref().is_err_and(|error| error.is_wrong_password() && error.may_be_booting())
+    {
+        sleep(PASSWORD_GRACE).await;
+        login = context.pool.retry(target, true).await;
+    }
+    let node = match login {
         Ok(node) => node,
-        Err(error) if error.is_wrong_password() && !is_new => return None,
-        Err(error) => return error.may_be_booting().then(|| chain(&error)),
+        Err(error) if error.is_wrong_password() && *boot != Boot::Observed => return None,
+        Err(error) => {
+            if error.is_unreachable() && *boot == Boot::Possible {
+                *boot = Boot::Observed;
+            }
+            return error.may_be_booting().then(|| chain(&error));
+        }
     };
     let query = |path: &str| FileQuery { path: path.to_owned(), content: false };
     let request = ObserveRequest {

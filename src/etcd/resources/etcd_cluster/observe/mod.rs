@@ -233,6 +233,8 @@ pub(super) fn recorded_calls(desired: &Desired, key: &NodeKey) -> RecordedCalls 
     let mut observe =
         ObserveRequest { issuers: vec![desired.issuer.file_path()], ..request(desired, key) };
     observe.etcd.iter_mut().for_each(|query| query.lazy_alarms = true);
+    // It would reveal the settings of every etcd on the host, so a takeover stays unknown.
+    observe.all_processes = false;
     let users = ReadRbacRequest { etcd: Some(member(desired, key)) };
     RecordedCalls {
         observe: Some(observe),
