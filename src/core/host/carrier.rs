@@ -76,6 +76,28 @@ impl Carrier for Ssh {
     }
 }
 
+impl Carrier for Reporter {
+    fn is_open(&self) -> bool {
+        !self.session.handle.is_closed()
+    }
+
+    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(self.session.is_alive(limit))
+    }
+
+    fn ending(&self) -> BoxFuture<'_, Option<Ending>> {
+        Box::pin(ready(None))
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.session.close())
+    }
+
+    fn reporter(&self) -> Option<&Self> {
+        Some(self)
+    }
+}
+
 /// A test's stream reports whether its peer is still connected.
 impl Carrier for watch::Receiver<bool> {
     fn is_open(&self) -> bool {

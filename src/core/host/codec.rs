@@ -17,6 +17,11 @@ use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
 
 use crate::text;
 
+/// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200
+/// clusters fit. It is no higher because a response with many empty fields takes up to 200 times
+/// its size in memory.
+pub(crate) const ANSWER_LIMIT: usize = 4 << 20;
+
 /// A value received from a host.
 pub(crate) trait Sent {
     /// Sanitizes its strings ([`text::plain`]).

@@ -31,7 +31,7 @@ use tonic::{
 use crate::{
     Error, Timing, Wire,
     carrier::{Carrier, Ssh},
-    codec::Sent,
+    codec::{ANSWER_LIMIT, Sent},
     launch::Launched,
     node_error::{NodeError, NodeErrorKind},
     proto::{
@@ -55,11 +55,6 @@ const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// The maximum size of a request.
 const MESSAGE_LIMIT: usize = 16 << 20;
-
-/// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200
-/// clusters fit. It is no higher because a response with many empty fields takes up to 200 times
-/// its size in memory.
-pub(crate) const ANSWER_LIMIT: usize = 4 << 20;
 
 /// Archives are sent in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;

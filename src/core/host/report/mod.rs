@@ -5,7 +5,7 @@
 
 mod lookup;
 
-use std::{future::ready, time::Duration};
+use std::time::Duration;
 
 use formats::report::{PREFIX, command};
 use futures::future::BoxFuture;
@@ -15,15 +15,18 @@ use tokio::{sync::Mutex, time::Instant};
 
 pub(crate) use self::lookup::Question;
 use crate::{
-    Ending, NodeErrorKind, carrier::Carrier, codec::Sent as _, node::ANSWER_LIMIT, proto::Report,
-    session::Session, text::Tail,
+    NodeErrorKind,
+    codec::{ANSWER_LIMIT, Sent as _},
+    proto::Report,
+    session::Session,
+    text::Tail,
 };
 
 const MAX_AGE: Duration = Duration::from_secs(10);
 
 /// A session whose only command is `etcd-node report`.
 pub(crate) struct Reporter {
-    session: Session,
+    pub(crate) session: Session,
     command: String,
     last: Mutex<Option<(Instant, Report)>>,
 }
@@ -53,10 +56,10 @@ impl Reporter {
     fn fetch(&self) -> BoxFuture<'_, Result<Report, NodeErrorKind>> {
         Box::pin(async {
             let failed = |why: String| {
-                if self.is_open() {
-                    NodeErrorKind::NotReported(why)
-                } else {
+                if self.session.handle.is_closed() {
                     NodeErrorKind::Lost { ending: None }
+                } else {
+                    NodeErrorKind::NotReported(why)
                 }
             };
             let channel = self.session.handle.channel_open_session().await;
@@ -89,26 +92,4 @@ fn decode(output: &[u8]) -> Option<Report> {
     let mut report = Report::decode(&*hex::decode(line).ok()?).ok()?;
     report.make_printable();
     Some(report)
-}
-
-impl Carrier for Reporter {
-    fn is_open(&self) -> bool {
-        !self.session.handle.is_closed()
-    }
-
-    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool> {
-        Box::pin(self.session.is_alive(limit))
-    }
-
-    fn ending(&self) -> BoxFuture<'_, Option<Ending>> {
-        Box::pin(ready(None))
-    }
-
-    fn close(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.session.close())
-    }
-
-    fn reporter(&self) -> Option<&Self> {
-        Some(self)
-    }
 }

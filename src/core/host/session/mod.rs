@@ -31,8 +31,7 @@ pub(crate) use shared::Shared;
 
 use crate::{
     Error, FirstUse, HostKey, Identity, SshTarget, Timing,
-    error::{CONNECTING, EXCHANGING_KEYS},
-    error::{HostKeyError, LOGGING_IN},
+    error::{CONNECTING, EXCHANGING_KEYS, HostKeyError, LOGGING_IN},
     known_hosts::{self, KnownKeys},
     profile::{self, Bastion},
     proxy_command::ProxyProcess,

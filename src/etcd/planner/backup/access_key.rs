@@ -74,12 +74,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rejects_an_incomplete_access_key() {
+    fn a_secret_needs_its_id_and_an_id_without_its_secret_is_detected() {
         let refused = |access_key_id, secret_access_key| {
             AccessKey { access_key_id, secret_access_key }.check().has_errors()
         };
         let given = || Attr::from("x");
-        assert!(refused(given(), Attr::Null) && refused(Attr::Null, given()));
+        assert!(!refused(given(), Attr::Null) && refused(Attr::Null, given()));
+        let lacks = |secret_access_key| {
+            AccessKey { access_key_id: given(), secret_access_key }.lacks_secret()
+        };
+        assert_eq!(
+            [Attr::Null, "\n".into(), given(), Attr::unknown()].map(lacks),
+            [true, true, false, false]
+        );
         assert!(!refused(given(), given()) && !refused(given(), Attr::unknown()));
         assert!(!refused(Attr::Null, Attr::Null));
     }

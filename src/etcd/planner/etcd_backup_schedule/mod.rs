@@ -21,8 +21,7 @@ mod step;
 mod symptoms;
 mod time_zone;
 
-pub use checks::View;
-pub use checks::needs_other_paths;
+pub use checks::{View, needs_other_paths};
 pub use config::{
     Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
 };

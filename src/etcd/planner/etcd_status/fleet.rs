@@ -94,8 +94,10 @@ mod tests {
     use expect_test::expect_file;
     use serde_json::Value;
 
-    use crate::etcd_status::fixture::{cluster, fleet};
-    use crate::symptom::{Kind, Symptom};
+    use crate::{
+        etcd_status::fixture::{cluster, fleet},
+        symptom::{Kind, Symptom},
+    };
 
     fn collect_keys(value: &Value, prefix: &str, keys: &mut BTreeSet<String>) {
         for element in value.as_array().into_iter().flatten() {

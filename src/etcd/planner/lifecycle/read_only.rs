@@ -8,7 +8,6 @@ use formats::{
 };
 use model::{Problem, Problems};
 use planning::text::by_cause;
-use serde::{Deserialize, Serialize};
 
 use crate::{
     config::common::Common,
@@ -19,7 +18,10 @@ use crate::{
     },
     lifecycle::on_hosts::OnHosts,
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::{
+        facts::{HostFacts, LoginFiles},
+        observed::Observed,
+    },
     symptom::{Kind, Symptom},
 };
 
@@ -50,15 +52,6 @@ pub fn items(owner: &str, files: Vec<RenderedFile>) -> Vec<Item> {
     helper.into_iter().chain(files.into_iter().map(Item::File)).chain(unused).collect()
 }
 
-/// The state of the files on one host.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LoginFiles {
-    /// Drift sentences, without the node.
-    faults: Vec<String>,
-    #[serde(skip)]
-    digests: Vec<String>,
-}
-
 impl LoginFiles {
     /// Removes them from the host's other facts. An apply writes them after its last observation.
     pub fn take(host: &mut HostFacts, owner: &str) -> Self {
@@ -80,10 +73,6 @@ impl LoginFiles {
         if self.is_current() && self.digests != expected {
             self.faults.push("the read-only login is out of date".to_owned());
         }
-    }
-
-    pub fn is_current(&self) -> bool {
-        self.faults.is_empty()
     }
 }
 

@@ -4,13 +4,10 @@ use futures::future::join_all;
 use model::{Problems, Severity};
 use planner::{
     host::rendered_file::RenderedFile,
-    lifecycle::{
-        on_hosts::OnHosts as _,
-        read_only::{self, LoginFiles},
-    },
+    lifecycle::{on_hosts::OnHosts as _, read_only},
     name::NodeKey,
     observation::{
-        facts::{Fact, HostFacts},
+        facts::{Fact, HostFacts, LoginFiles},
         observed::Observed,
     },
 };

@@ -12,15 +12,17 @@ use formats::{
     unit_state::{ActiveState, LoadState, SubState, UnitFileState},
 };
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
-use planner::observation::generation::Generation;
 pub(crate) use planner::observation::observed::Facts;
 use planner::{
-    lifecycle::read_only::{self, LoginFiles},
-    observation::facts::{
-        AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact,
-        FileFact, FileKind, Firewall, HostFacts, Installation, JournalFact, MemberFact,
-        MemberHealth, Override, OwnerFact, PortConflict, PortFact, PreviousCa, Process, SpaceFact,
-        TlsFault, UnitFact,
+    lifecycle::read_only,
+    observation::{
+        facts::{
+            AccountFact, Authentication, CaFact, CertificateFact, CheckResult, Dial, EtcdFact,
+            FileFact, FileKind, Firewall, HostFacts, Installation, JournalFact, LoginFiles,
+            MemberFact, MemberHealth, Override, OwnerFact, PortConflict, PortFact, PreviousCa,
+            Process, SpaceFact, TlsFault, UnitFact,
+        },
+        generation::Generation,
     },
 };
 

@@ -9,8 +9,7 @@ use host::{
     rpc,
 };
 use planner::{name::NodeKey, observation::facts::Fact};
-use runtime::session::new_id;
-use runtime::{diagnostics::HostError, executor::Ensure};
+use runtime::{diagnostics::HostError, executor::Ensure, session::new_id};
 
 pub(crate) use locking::{Locked, lock, lock_reached};
 

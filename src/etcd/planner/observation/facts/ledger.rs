@@ -38,3 +38,18 @@ pub struct Installation {
     /// With another owner than root, or a mode that is too open or unusable.
     pub exposed: Vec<String>,
 }
+
+/// The state of the read-only login's files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LoginFiles {
+    /// Drift sentences, without the node.
+    pub(crate) faults: Vec<String>,
+    #[serde(skip)]
+    pub(crate) digests: Vec<String>,
+}
+
+impl LoginFiles {
+    pub fn is_current(&self) -> bool {
+        self.faults.is_empty()
+    }
+}

@@ -19,12 +19,10 @@ pub use formats::etcd::health::MemberHealth;
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
-use crate::lifecycle::read_only::LoginFiles;
-
 pub use check_result::CheckResult;
 pub use etcd::{Authentication, EtcdFact, MemberFact, TlsFault};
 pub use file::{FileFact, FileKind, SpaceFact};
-pub use ledger::{Installation, JournalFact, OwnerFact};
+pub use ledger::{Installation, JournalFact, LoginFiles, OwnerFact};
 pub use network::{Dial, Firewall, PortConflict, PortFact};
 pub use pki::{CaFact, CertificateFact, PreviousCa};
 pub use service::{AccountFact, Override, Process, UnitFact};
