@@ -39,22 +39,29 @@ pub enum Note {
 
 /// The latest record on each host, limited to the fields that steps change.
 #[derive(Clone, Debug, Default)]
-pub struct Notes(BTreeMap<NodeKey, Noted>);
+pub struct Notes {
+    noted: BTreeMap<NodeKey, Noted>,
+    /// No member can join then, so one that starts has its own data.
+    lacks_member_list: bool,
+}
 
 impl Notes {
     /// Loads the records from an observation.
     pub fn take(&mut self, observed: &Observed) {
+        let healthy = observed.hosts.keys().filter(|key| observed.is_healthy(key));
+        self.lacks_member_list =
+            healthy.filter_map(|key| observed.member(key)).all(|etcd| etcd.members.is_empty());
         for key in observed.hosts.keys() {
             if let Some(manifest) = observed.manifest(key) {
-                self.0.insert(key.clone(), manifest.noted());
+                self.noted.insert(key.clone(), manifest.noted());
             }
         }
     }
 
     /// The manifest to write next on the host of a node.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
-        let mut noted = self.0.get(key).cloned().unwrap_or_default();
-        let incarnations = self.0.values().filter_map(|other| other.incarnation);
+        let mut noted = self.noted.get(key).cloned().unwrap_or_default();
+        let incarnations = self.noted.values().filter_map(|other| other.incarnation);
         let incarnation = incarnations.fold(desired.incarnation, u32::max);
         noted.incarnation = Some(incarnation);
         // A host that is restored or rejoins may become the only one left, so it must know that the
@@ -101,8 +108,10 @@ impl Notes {
         let own = own.filter(|mark| mark.is_done || mark.is_forced_cluster());
         // A joining member gets the restored data from the others. It needs their mark, or the
         // restore would be repeated once they have all been replaced.
-        let marks = self.0.values().filter_map(|other| other.restored.as_ref());
-        let mut done = marks.filter(|mark| mark.is_done);
+        let marks = self.noted.values().filter_map(|other| other.restored.as_ref());
+        // On the data that a forced cluster has excluded, its mark would look like a split brain.
+        let mut done = marks
+            .filter(|mark| mark.is_done && !(mark.is_forced_cluster() && self.lacks_member_list));
         let is_configured = |mark: &&Restored| {
             mark.trigger.is_some() && mark.trigger.as_deref() == desired.restore_trigger()
         };
@@ -112,17 +121,17 @@ impl Notes {
 
     /// The member that another tool runs on the host of a node.
     pub fn origin(&self, key: &NodeKey) -> Option<&Origin> {
-        self.0.get(key)?.origin.as_ref()
+        self.noted.get(key)?.origin.as_ref()
     }
 
     /// Remembers a manifest that was written to a host.
     pub fn wrote(&mut self, key: &NodeKey, manifest: &Manifest) {
-        self.0.insert(key.clone(), manifest.noted());
+        self.noted.insert(key.clone(), manifest.noted());
     }
 
     /// Whether the cluster has ever had quorum.
     pub fn is_bootstrapped(&self) -> bool {
-        self.0.values().any(|noted| noted.bootstrapped)
+        self.noted.values().any(|noted| noted.bootstrapped)
     }
 
     /// The `initial-cluster-state` to render files with.
