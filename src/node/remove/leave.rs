@@ -42,8 +42,13 @@ fn leave_at(root: &Root, words: &[&str], is_forgotten: bool) -> Result<String, F
             _ => return Err(not_found(&ledger, owner, id)),
         }
     }
-    let follows =
-        |name| is_forgotten && source(root, name).is_some_and(|one| named.contains(&&*one));
+    // Also if an earlier command has removed its cluster alone.
+    let follows = |name| {
+        is_forgotten
+            && source(root, name).is_some_and(|(owner, id)| {
+                named.contains(&&*owner) || words.as_chunks().0.contains(&[&*owner, &*id])
+            })
+    };
     // The ledger sorts schedules and clients before their clusters and CAs.
     let leaving =
         ledger.owners.iter().filter(|(name, _)| named.contains(&name.as_str()) || follows(name));
@@ -74,10 +79,10 @@ fn not_found(ledger: &Ledger, owner: &str, id: &str) -> Failed {
     )
 }
 
-/// The owner that a backup schedule saves.
-fn source(root: &Root, owner: &str) -> Option<String> {
+/// The owner that a backup schedule saves, and that cluster's ID.
+fn source(root: &Root, owner: &str) -> Option<(String, String)> {
     let job: Job = record::read(&root.at(&job_file(&schedule_of(owner)?)), JOB_FORMAT).ok()??;
-    Some(source_owner(&job.cluster, job.ca_directory.is_some()))
+    Some((source_owner(&job.cluster, job.ca_directory.is_some()), job.cluster_id))
 }
 
 fn remove_one(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {

@@ -190,6 +190,11 @@ mod soak {
         // No refresh with the full login has closed the creation yet.
         assert_eq!(findings(&production.read_only_plan()?), [""; 0]);
 
+        let mut plan = site.command(&["plan", "-no-color"])?;
+        let with_wrong_key =
+            plan.env("ETCD_READ_ONLY", "true").env("ETCD_SSH_USER", "drift").output()?;
+        Run::from(with_wrong_key).expect_output(&format!("Error: {UNKNOWN}"));
+
         third.kill()?;
         until("there is a leader", || production.member(1).etcdctl(&["get", "key"]).is_ok())?;
         production.expect_same_reports()?.expect_output("tolerates no further failure");

@@ -15,7 +15,7 @@ use crate::{
         check::Stage,
         identity::{consent_if_rebuilt, name_unknown},
         machines::Machines,
-        on_hosts::{OnHosts, View, check_departures, departures, leave_command, titled},
+        on_hosts::{OnHosts, View, check_departures, departures, titled},
         read_only, timer_helper,
     },
     observation::observed::Observed,
@@ -230,10 +230,10 @@ fn previous_hosts<D: OnHosts>(desired: &D) -> Problem {
         "One that returns would serve its old data to clients. Its later backups do not count, and \
          it stops uploading them if its helper is from 0.5.0 or later.",
     )
-    .with_hint(format!(
-        "Erase their disks, or run this at each console before the host is connected:\n  {}",
-        leave_command(&desired.owner(), desired.id())
-    ))
+    .with_hint(
+        "Erase their disks, or clean each with the longest `etcd-node leave` command that the \
+         apply prints for it, before clients can reach it.",
+    )
 }
 
 /// Lists the steps that are already known while `change_plan` is not, unless there are none or the

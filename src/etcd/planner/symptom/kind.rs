@@ -124,7 +124,7 @@ kinds! {
         NoRule("It concerns the provider's access, which Prometheus does not use.");
     NotReported(Unknown, Status):
         "The read-only login cannot observe a resource",
-        "Check that login, set read_only_user on the resource, and apply with the full login.",
+        "Create the user on each host, and apply read_only_user with the full login.",
         NoRule("It concerns the provider's access, which Prometheus does not use.");
     NothingFound(Unknown, Commands):
         "No cluster or CA was found",

@@ -1,7 +1,7 @@
 //! Refreshes a resource.
 
 use formats::mutex::held;
-use model::{Attr, Path, Problem, Problems};
+use model::{Attr, Path, Problem, Problems, Severity};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -11,7 +11,10 @@ use planner::{
     },
     observation::{facts::Fact, observed::Observed},
 };
-use runtime::setup::{not_read, ready};
+use runtime::{
+    diagnostics::HostError,
+    setup::{not_read, ready},
+};
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{
@@ -42,10 +45,16 @@ pub(super) async fn read<K: Kind>(
     let what = titled::<K::Desired>(desired.name().as_str());
     if let Some(symptom) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
         current.state.common_mut().reports.status = format!("unknown: {}", symptom.sentence).into();
-        let detail = format!("{what}: {}. The plan uses its last known state.", symptom.sentence);
-        let warning =
+        let detail = format!("{what}: {}. Its last known state is kept.", symptom.sentence);
+        let mut problem =
             Problem::warning("Drift and health are unknown", detail).with_hint(symptom.remedy());
-        return Outcome::unchanged(current, Problems::from(warning));
+        // A job with the wrong user or key would otherwise pass for good.
+        let failed_logins =
+            failures.iter().filter(|error| matches!(error, HostError::Connect { .. }));
+        if failed_logins.count() == hosts.keys().count() {
+            problem.severity = Severity::Error;
+        }
+        return Outcome::unchanged(current, Problems::from(problem));
     }
     read_only::compare::<K>(&current.state, desired, &mut facts);
     // The next apply resumes an unfinished recovery from its journal.

@@ -72,6 +72,8 @@ mod soak {
         let recovery = recover(&operator, &edits(&operator)?)?;
         operator.place(&[4, 5, 3])?;
         operator.site().plan()?.expect_output("A superseded cluster k8s is on");
+        let id = operator.attribute(CLUSTER, "id")?;
+        operator.on(3, &format!("{HELPER} leave etcd_cluster/k8s {id}"))?;
         for host in 1..=3 {
             operator.follow(hint(&recovery, &format!("@{} ", operator.address(host))))?.expect_ok();
             operator.expect_clean(host)?;
