@@ -1,4 +1,4 @@
-//! SSH authentication: certificates, then keys, agents, passwords, and last the method `none`.
+//! SSH authentication: the method `none`, and then certificates, keys, agents and passwords.
 //!
 //! Stops when the server disconnects, because sshd counts each rejected key (`MaxAuthTries`).
 
@@ -39,6 +39,11 @@ pub(crate) async fn login(
     identities: &[Identity],
     banner: &Banner,
 ) -> Result<(), Error> {
+    // As OpenSSH does. Tailscale SSH needs no credentials, and sshd sends its banner only with its
+    // first response, which a key that awaits approval would hold back.
+    if matches!(handle.authenticate_none(user).await, Ok(AuthResult::Success)) {
+        return Ok(());
+    }
     let mut login = Login {
         handle,
         user,
@@ -54,11 +59,6 @@ pub(crate) async fn login(
         return Ok(());
     }
     let is_cut = login.handle.is_closed();
-    // Tailscale SSH needs no credentials. OpenSSH tries this first, which would add a round trip to
-    // every login.
-    if !is_cut && matches!(login.handle.authenticate_none(user).await, Ok(AuthResult::Success)) {
-        return Ok(());
-    }
     let accepted = login.accepted.iter().filter(|kind| **kind != MethodKind::None);
     Err(Error::Login {
         host: host.to_owned(),
