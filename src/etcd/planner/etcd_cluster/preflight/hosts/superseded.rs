@@ -108,7 +108,7 @@ fn leave_commands(state: &ClusterState<'_>, keys: &[&NodeKey]) -> String {
     let command = |key: &&NodeKey| {
         let id = &state.host(key)?.owner.as_ref()?.id;
         let leave = names::leave_command(&names::owner(&state.desired.name), id);
-        Some(format!("\n  ssh {} {leave} --forgotten", state.desired.nodes[*key].host))
+        Some(format!("\n  ssh {} {leave}", state.desired.nodes[*key].host))
     };
     keys.iter().filter_map(command).collect()
 }
