@@ -74,7 +74,7 @@ impl Production {
 
 /// The changes of a plan, and the summaries of its warnings.
 pub(super) fn findings(run: &Run) -> Vec<&str> {
-    let lines = run.text.lines().map(str::trim).take_while(|line| !line.contains(": Modifying..."));
+    let lines = run.text.lines().map(str::trim);
     let is_finding =
         |line: &&str| ["+ ", "- ", "~ ", "Warning: "].iter().any(|start| line.starts_with(start));
     let mut found: Vec<_> =

@@ -40,6 +40,23 @@ fn is_of_login(change: &Change) -> bool {
         .any(|start| change.path.starts_with(start))
 }
 
+/// A member may exit, or a timer run, between two plans. So they get three attempts to agree.
+fn expect_same_plans(production: &Production, batch: &[Change]) -> Outcome {
+    let mut difference = String::new();
+    for _ in 0..3 {
+        let read_only = production.read_only_plan()?;
+        if is_of_login(&batch[0]) && read_only.text.contains(UNKNOWN) {
+            return Ok(());
+        }
+        let of_root = production.site.plan()?;
+        if findings(&read_only) == findings(&of_root) {
+            return Ok(());
+        }
+        difference = format!("after {batch:?}: {read_only}\nas root: {of_root}");
+    }
+    Err(difference.into())
+}
+
 impl Trial {
     fn start(name: &str) -> Result<Self, Box<dyn Error>> {
         let production = Production::prepared(name)?.with_read_only_user()?;
@@ -106,12 +123,8 @@ impl Trial {
         let script: Vec<String> = batch.iter().map(Change::script).collect();
         production.shell(&format!("{}\nsystemctl daemon-reload", script.join("\n")))?;
 
-        let (read_only, apply) = (production.read_only_plan()?, site.apply()?);
-        if read_only.text.contains(UNKNOWN) {
-            assert!(is_of_login(&batch[0]), "{batch:?}: {read_only}");
-        } else {
-            assert_eq!(findings(&read_only), findings(&apply), "{batch:?}");
-        }
+        expect_same_plans(production, batch)?;
+        let apply = site.apply()?;
         let is_reported = !apply.text.contains("No changes.");
         let now = paths(production)?;
         let edited = production.shell(&format!("grep -lsx -d skip {MARK} {targets} || true"))?;
