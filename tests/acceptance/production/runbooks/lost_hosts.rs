@@ -154,9 +154,16 @@ mod soak {
         let manual = (RECOVERY, "### Restore the CA from a backup");
         let unpack = operator.inline(manual, "sudo tar -C /etc --no-same-owner")?;
         operator.on(4, &format!("echo {archive} | base64 -d > ca.tar.gz; {unpack}"))?;
+        operator.edit(
+            "var.hosts[key]",
+            &format!("{:?}[key - 1]", [1, 2, 4].map(|host| operator.address(host))),
+        )?;
+        operator.edit(r#"["1", "2"]"#, r#"["1", "2", "3"]"#)?;
+        operator.edit("active_node = \"1\"", "active_node = \"3\"")?;
         operator
             .follow(&format!("tofu apply {}", operator.inline(manual, "-target")?))?
             .expect_ok();
+        operator.edit(r#"["1", "2", "3"]"#, r#"["3"]"#)?;
         apply_once(&operator, &edits[..2])?;
         operator.expect_working("blue")?;
         operator.finish()
