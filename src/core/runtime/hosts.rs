@@ -233,7 +233,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         let answer = self.send(key, "Observe", observe).await;
         if let Err(error) = &answer
             && self.targets[key].profile.is_read_only
-            && !(error.is_unreachable() || error.is_wrong_key())
+            && !(error.is_unreachable() || error.is_wrong_key() || error.is_broken())
         {
             held(&self.unreported).insert(key.clone(), error.line());
         }
