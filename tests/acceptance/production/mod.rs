@@ -73,6 +73,18 @@ impl Production {
         Ok(Self { site, ..self })
     }
 
+    /// Otherwise a timer could run its daily dry run just when a test has stopped the CA.
+    fn test_renewals(&self) -> Outcome {
+        for host in &self.site.hosts()[..3] {
+            host.root_text(&[
+                "sh",
+                "-c",
+                "cd /etc/systemd/system; systemctl start *renew*.service",
+            ])?;
+        }
+        Ok(())
+    }
+
     fn member(&self, number: usize) -> Member<'_> {
         Member { cluster: "k8s", ..self.site.member(number) }
     }

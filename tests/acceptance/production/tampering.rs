@@ -67,6 +67,7 @@ impl Trial {
         production.member(1).etcdctl(&["put", "first", "kept"])?;
         let mut items = paths(&production)?;
         items.retain(|path, _| !before.contains_key(path));
+        production.test_renewals()?;
         let units = items.keys().filter_map(|path| Some(path.split_once(".wants/")?.1.to_owned()));
         Ok(Self { units: units.collect(), production, items, results: BTreeMap::new() })
     }

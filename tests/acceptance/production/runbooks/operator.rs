@@ -58,10 +58,7 @@ impl Operator {
         operator.follow("cp data/identity.txt .; cp identity.txt ca-identity.txt")?.expect_ok();
         operator.etcdctl(1, "put /app/color green")?;
         operator.on(1, &format!("{HELPER} backup k8s --now; {HELPER} backup ca --now"))?;
-        // Otherwise a timer could run its daily dry run just when the test has stopped the CA.
-        for host in 1..=3 {
-            operator.on(host, "cd /etc/systemd/system; systemctl start *renew*.service")?;
-        }
+        operator.production.test_renewals()?;
         Ok(operator)
     }
 
