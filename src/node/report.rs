@@ -41,7 +41,7 @@ pub(crate) async fn run() -> Result<String, Failed> {
     Ok(format!("{PREFIX}{}\n", hex::encode(report.encode_to_vec())))
 }
 
-/// Only a record that is as an apply wrote it counts, whoever can write the file now.
+/// A record counts only if it matches its hash in the ledger, regardless of its owner and mode.
 fn recorded(
     root: &Root,
     ledger: &Ledger,
