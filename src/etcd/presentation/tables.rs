@@ -30,12 +30,13 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
         let database =
             (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
         let is_observed = cluster.members.iter().any(|member| member.role != "unknown");
+        let members = format!("{} of {}", cluster.healthy_members, cluster.members.len());
         let nothing = if is_observed { "none" } else { "unknown" };
         vec![
             Cell::Health(cluster.health),
             cluster.name.as_str().into(),
-            format!("{} of {}", cluster.healthy_members, cluster.members.len()).into(),
-            text_or(cluster.leader.clone(), "none"),
+            text_or(is_observed.then_some(members), "unknown"),
+            text_or(cluster.leader.clone(), nothing),
             text_or(joined(&cluster.versions), "unknown"),
             text_or(database, "unknown"),
             text_or(joined(&cluster.alarms), nothing),
