@@ -17,7 +17,8 @@ const RECENT: Duration = Duration::from_secs(5);
 /// accept it, and always gets the whole connect timeout for the rest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Patience {
-    /// A new attempt with the connect timeout, for decisions about quorum and fencing.
+    /// A new attempt with the connect timeout, for decisions about quorum and fencing. Like every
+    /// caller, it gets the last refusal while its route backs off.
     #[default]
     Full,
     /// The same, unless such an attempt on this route has failed, and the last one seconds ago.

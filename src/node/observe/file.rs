@@ -2,6 +2,8 @@
 
 use std::{fs, os::unix::fs::MetadataExt};
 
+use formats::backup::Secrets;
+
 use crate::{
     ensure,
     failure::Failed,
@@ -50,6 +52,11 @@ pub(super) fn fact(
             let content = bounded::read(&path).map(|content| content.bytes);
             let content = content.unwrap_or_default();
             fact.sha256 = ledger.fingerprint(&query.path, &content);
+            if is_secret(&query.path)
+                && let Ok(secrets) = serde_json::from_slice::<Secrets>(&content)
+            {
+                fact.optional_secrets = secrets.optional_names();
+            }
             let returns_content = query.content
                 && found.len() <= CONTENT_LIMIT
                 && !holds_secret(&query.path, &content);

@@ -349,6 +349,18 @@ pub struct Secrets {
 }
 
 impl Secrets {
+    /// The attribute names of the secrets that are set, although no other attribute calls for them.
+    pub fn optional_names(&self) -> Vec<String> {
+        let all = [
+            ("ping.success_url", self.success_url.as_ref()),
+            ("ping.failure_url", self.failure_url.as_ref()),
+            ("ping.rehearsal_url", self.rehearsal_url.as_ref()),
+            ("proxy.no_proxy", self.proxy.as_ref().map(|proxy| &proxy.no_proxy)),
+        ];
+        let set = all.into_iter().filter(|(_, value)| value.is_some_and(|text| !text.is_empty()));
+        set.map(|(name, _)| name.to_owned()).collect()
+    }
+
     /// The credentials with which KMS encrypts the key of a backup.
     pub fn encrypting(&self, encryption: &Encryption) -> Option<&Credentials> {
         match encryption {

@@ -165,6 +165,7 @@ impl Sent for proto::FileFact {
         self.recorded_sha256.make_printable();
         self.owner.make_printable();
         self.misowned_path.make_printable();
+        self.optional_secrets.make_printable();
     }
 }
 impl Sent for proto::UnitFact {

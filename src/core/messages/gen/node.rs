@@ -657,6 +657,9 @@ pub struct FileFact {
     /// For a managed data directory, the first path in it that is not owned by the directory's user.
     #[prost(string, tag = "15")]
     pub misowned_path: ::prost::alloc::string::String,
+    /// For the secrets file of a backup schedule, the attribute names of its optional secrets.
+    #[prost(string, repeated, tag = "16")]
+    pub optional_secrets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `FileFact`.
 pub mod file_fact {

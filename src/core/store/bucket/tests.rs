@@ -99,6 +99,9 @@ async fn a_conflict_does_not_count_as_written() {
     cloud.fail_times("PutObject", conflict, 2);
     assert_eq!(bucket.create("manifest", vec![1]).await, Ok(Created::New));
     assert_eq!(cloud.objects(), ["manifest"]);
+    cloud.fail_times("PutObject", Fault::Error(429, "TooManyRequests"), 2);
+    assert_eq!(bucket.create("claim", vec![1]).await, Ok(Created::New));
+    assert_eq!(cloud.objects(), ["claim", "manifest"]);
 }
 
 #[tokio::test]

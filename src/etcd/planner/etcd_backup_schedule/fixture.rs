@@ -99,7 +99,6 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
             host.units.insert(timer, running());
         }
         let manifest = Manifest {
-            optional_secrets: None,
             format: 1,
             id: desired.id.clone(),
             node: key.clone(),

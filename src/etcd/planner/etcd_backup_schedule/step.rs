@@ -58,9 +58,6 @@ pub struct Manifest {
     pub node: NodeKey,
     /// The version of the secrets that were written; `None` if there are none.
     pub secrets_version: Option<i64>,
-    /// The names of the optional ones among them. `None` in manifests from older versions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub optional_secrets: Option<Vec<String>>,
     /// The arguments that an import recovers. Opaque to the planner.
     pub record: String,
 }

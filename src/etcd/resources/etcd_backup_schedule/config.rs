@@ -103,7 +103,7 @@ fn missing_secrets(config: &Config) -> Missing {
 /// Refuses an installation with incomplete or invalid secrets.
 pub(super) fn require_secrets(config: &Config, view: &View) -> Result<(), Problem> {
     missing_secrets(config).require()?;
-    config.keeps_stored_secrets(view)?;
+    config.keeps_stored_secrets(&secrets(config), &view.desired, &view.observed)?;
     check_write_only(config).errors().0.into_iter().next().map_or(Ok(()), Err)
 }
 

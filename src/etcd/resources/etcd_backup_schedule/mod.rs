@@ -109,7 +109,8 @@ impl Kind for EtcdBackupSchedule {
         // Otherwise `check_plan` warns.
         if config.missing_secrets().cause().is_none()
             && writes_secrets(view)
-            && let Err(refusal) = config.keeps_stored_secrets(view)
+            && let Err(refusal) =
+                config.keeps_stored_secrets(&config::secrets(config), &view.desired, &view.observed)
         {
             diagnostics.push(refusal).severity = model::Severity::Warning;
         }

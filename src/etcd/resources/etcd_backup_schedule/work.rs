@@ -33,7 +33,6 @@ pub(super) async fn install(
         id: desired.id.clone(),
         node: key.clone(),
         secrets_version: desired.secrets_version,
-        optional_secrets: desired.secrets_version.map(|_| job.config.optional_secrets()),
         record: desired.record.clone(),
     };
     let owner = desired.owner();

@@ -219,6 +219,7 @@ fn file(fact: proto::FileFact) -> Option<(String, FileFact)> {
         is_created: fact.is_created,
         misowned_path: fact.misowned_path,
         link_target: fact.link_target,
+        optional_secrets: fact.optional_secrets,
     };
     Some((fact.path, file))
 }

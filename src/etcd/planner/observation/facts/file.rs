@@ -55,6 +55,9 @@ pub struct FileFact {
     pub misowned_path: String,
     /// Target of a link.
     pub link_target: String,
+    /// For the secrets file of a backup schedule, the attribute names of its optional secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub optional_secrets: Vec<String>,
 }
 
 impl FileFact {
