@@ -47,6 +47,11 @@ pub struct RestoreConfig {
     /// the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).
     #[tf(optional)]
     pub gone_nodes: List<String>,
+    /// Arbitrary string, such as the addresses of the new hosts. A block that remains from a
+    /// recovery on new hosts is no consent to another one, unless this value changes. Unlike
+    /// `trigger`, it never replaces the data of a running cluster.
+    #[tf(optional)]
+    pub confirm_recovery: Attr<String>,
     /// Name of the cluster that was backed up. Default: the `name` of this cluster.
     #[tf(optional)]
     pub cluster: Attr<String>,

@@ -18,6 +18,8 @@ pub struct Restore {
     pub trigger: Option<String>,
     /// Keys of the nodes whose hosts are permanently lost. No step waits for them.
     pub lost_nodes: Vec<String>,
+    /// Changing it confirms another recovery on new hosts.
+    pub confirmation: Option<String>,
     /// The certificate scope of the backed-up cluster, determined during creation.
     pub scope: Option<String>,
     /// What the block selects, as written. Unlike `from`, no plan pins it.
@@ -32,6 +34,7 @@ impl Restore {
             from: config.restored_from.cloned().or_else(|| block.from.cloned())?,
             trigger: block.trigger.cloned(),
             lost_nodes: block.gone_nodes.to_vec(),
+            confirmation: block.confirm_recovery.cloned(),
             scope: None,
             selection: vec![
                 block.from.or_default(),
@@ -54,8 +57,8 @@ impl Restore {
 
     /// Whether both come from the same block.
     pub(crate) fn is_same_request(&self, other: &Self) -> bool {
-        (&self.selection, &self.trigger, &self.lost_nodes)
-            == (&other.selection, &other.trigger, &other.lost_nodes)
+        (&self.selection, &self.trigger, &self.lost_nodes, &self.confirmation)
+            == (&other.selection, &other.trigger, &other.lost_nodes, &other.confirmation)
     }
 
     /// The node to force a new cluster from, if the source is a member.

@@ -60,7 +60,7 @@ pub(crate) fn check(
             )
             .hint(
                 "If the hosts are only unreachable, make them reachable first. If they are lost, \
-                 check from and to_time, and confirm the recovery with a new restore.trigger.",
+                 check from and to_time, and set restore.confirm_recovery to a new value.",
             );
     } else if is_wiped(before, known) {
         problems
@@ -134,6 +134,11 @@ mod tests {
         let moved = before
             .with(|next| next.nodes = [(key("1"), desired(2).nodes[&key("2")].clone())].into());
         assert!(refusal(&before, &moved, &known).ends_with("left from an earlier recovery"));
+        let confirmed = Restore { confirmation: Some("again".to_owned()), ..restore.clone() };
+        assert_eq!(
+            refusal(&before, &moved.with(|next| next.restore = Some(confirmed)), &known),
+            ""
+        );
         let earlier = Restore { selection: vec!["an earlier time".to_owned()], ..restore };
         assert_eq!(refusal(&before, &moved.with(|next| next.restore = Some(earlier)), &known), "");
     }
