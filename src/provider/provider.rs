@@ -114,7 +114,7 @@ impl Provider for EtcdProvider {
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {
-        Talos::functions()
+        [self.etcd.functions(), Talos::functions()].concat()
     }
 
     async fn validate(&self, values: &Value) -> Problems {

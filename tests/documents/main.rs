@@ -70,8 +70,8 @@ fn check(path: &str, text: &str) {
 /// The group of a page in the registry's navigation.
 fn subcategory(name: &str) -> &'static str {
     match name {
-        "etcd_cluster" | "etcd_compact" | "etcd_defragment" | "etcd_discovery" | "etcd_rbac"
-        | "etcd_restart" | "etcd_status" => "Clusters",
+        "argument_errors" | "etcd_cluster" | "etcd_compact" | "etcd_defragment"
+        | "etcd_discovery" | "etcd_rbac" | "etcd_restart" | "etcd_status" => "Clusters",
         "etcd_client_certificate"
         | "etcd_reissue_certificates"
         | "etcd_signed_certificate"

@@ -1,5 +1,6 @@
 //! The resources, data sources and CLI commands for etcd. They perform what the planner decides.
 
+mod argument_errors;
 mod backup;
 mod clock;
 pub mod command;

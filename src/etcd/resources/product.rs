@@ -7,10 +7,11 @@ use planner::config::endpoint::check_base;
 use runtime::{session::Session, ssh::at_home};
 use tf_plugin::{
     Typed,
-    provider::{Action, DataSource, ListResource, Resource},
+    provider::{Action, DataSource, Function, ListResource, Resource},
 };
 
 use crate::{
+    argument_errors::ArgumentErrors,
     config::ssh::{Role, WithSsh},
     context::{Context, Names, Shared, Signers},
     download::{
@@ -46,6 +47,10 @@ impl Etcd {
         if let Source::Mirror(url) = read_source(&download) {
             check_base(EtcdConfig::DOWNLOAD, &url, diagnostics);
         }
+    }
+
+    pub fn functions(&self) -> Vec<Arc<dyn Function>> {
+        vec![Arc::new(ArgumentErrors(self.resources()))]
     }
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.

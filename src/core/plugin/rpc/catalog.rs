@@ -208,7 +208,8 @@ impl Catalog {
                     name: (*name).to_owned(),
                     r#type: ty.to_json().to_string().into_bytes(),
                     allow_null_value: false,
-                    allow_unknown_values: false,
+                    // Such a function inspects a structure, which is known before its values.
+                    allow_unknown_values: *ty == Type::Dynamic,
                     description: (*description).to_owned(),
                     description_kind: StringKind::Markdown.into(),
                 }
