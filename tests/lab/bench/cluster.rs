@@ -79,8 +79,8 @@ fn plans_with_both_logins(place: &place::Place<'_>, hosts: &[Host]) -> Result<(f
     let all =
         ["-var=desired={more_clusters=1}", "-var=read_only_user=drift", "-var=read_only=true"];
     place.apply("read-only login", &all[..2])?;
-    // An unknown status would differ from the state.
-    place.plan("read-only refresh", &[&all[..], &["-refresh-only"]].concat())?;
+    // Root has logged in before, too. A first login also starts the user manager of systemd.
+    place.plan("first read-only plan", &all)?;
     Ok((place.plan("read-only plan", &all)?, place.plan("plan", &all[..2])?))
 }
 

@@ -204,3 +204,8 @@ resource "etcd_client_certificate" "app" {
   cluster            = etcd_cluster.first.cluster
   forget_unreachable = true
 }
+
+# A read-only plan that observes nothing would change this, and so cannot count as fast.
+output "statuses" {
+  value = var.read_only_user == null ? null : concat([etcd_step_ca.main.status, etcd_cluster.first.status], etcd_cluster.more[*].status)
+}
