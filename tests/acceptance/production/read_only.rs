@@ -182,6 +182,37 @@ mod soak {
     use super::*;
 
     #[test]
+    fn a_snapshot_a_restore_and_a_new_user_are_refused_without_their_secrets() -> Outcome {
+        let production = Production::prepared("no-secrets")?.applied()?;
+        let site = &production.site;
+        production.member(1).etcdctl(&["put", "/after-the-backup", "kept"])?;
+        let s3 = "s3 {\n bucket = var.bucket.name\n region = var.bucket.region\n endpoint = \
+                  var.bucket.endpoint\n access_key_id = var.access_key_ids.read\n }";
+        let snapshot = format!(
+            "cluster = etcd_cluster.k8s.cluster\n recipients = [var.recipients.data]\n {s3}"
+        );
+        let restore = format!("restore {{\n from = \"latest\"\n trigger = \"1\"\n {s3}\n }}");
+        let user = "user \"guest\" { password_version = \"1\" }".to_owned();
+        for (file, kind, body, secret) in [
+            ("test.tf", "etcd_snapshot", snapshot, "s3.secret_access_key"),
+            ("test_override.tf", "etcd_cluster", restore, "s3.secret_access_key"),
+            ("test_override.tf", "etcd_rbac", user, "the password of user \"guest\""),
+        ] {
+            site.write(file, &format!("resource \"{kind}\" \"k8s\" {{\n{body}\n}}\n"))?;
+            site.plan()?.expect_output(secret);
+            let apply = site.apply()?;
+            assert_eq!(apply.code, 1, "{apply}");
+            apply.expect_output(secret);
+            site.write(file, "")?;
+        }
+        let member = production.member(1);
+        assert_eq!(member.etcdctl(&["get", "--print-value-only", "/after-the-backup"])?, "kept");
+        assert_eq!(member.etcdctl(&["user", "list"])?, "app\nroot");
+        production.expect_quiet_plan()?;
+        production.site.down()
+    }
+
+    #[test]
     fn a_dead_host_is_reported_and_loses_the_login_when_it_returns() -> Outcome {
         let production = Production::prepared("read-only-down")?.with_read_only_user()?;
         production.admit(Some("drift"))?;
