@@ -19,8 +19,8 @@ done
 for name in $(compgen -e | grep -E "$settings"); do
   [ -n "${!name}" ] || unset "$name"
 done
-if [ -z "${TG_STATE_BUCKET:-}" ]; then
-  echo "::error::Nothing was planned, because a checkout has no state. Set the variable TG_STATE_BUCKET."
+if [ -z "${TG_STATE_BUCKET:-}" ] && ! grep -Eqs '^ *bucket *= *"[^"]' "$(dirname "$0")/../live/common/state.hcl"; then
+  echo "::error::Nothing was planned, because a checkout has no state. Set bucket in live/common/state.hcl, or the variable TG_STATE_BUCKET."
   exit 1
 fi
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Plans all units below the current directory without changing anything. The last lines list each problem, its unit, and the
+# Plans all units below the current directory without changing anything. The last lines list the problems of each unit, and the
 # command to run. Exits with code 0 if there is no problem, 2 if there is one, and 1 if a unit could not be planned. Requires
 # jq.
 for program in terragrunt jq; do
@@ -13,32 +13,44 @@ trap 'rm -rf "$plans"' EXIT
 mkdir "$plans/units"
 
 terragrunt run --all --non-interactive --queue-ignore-errors --json-out-dir "$plans/units" \
-  --report-file "$plans/report.json" --report-format json plan -- -detailed-exitcode
+  --report-file "$plans/report.json" --report-format json plan -- -detailed-exitcode -no-color
 code=$?
 [ -s "$plans/report.json" ] || exit 1
 
-# For a unit whose plan failed, report each error, or the whole output if there is none.
+# For a unit whose plan failed, each error with its explanation, or the whole output if there is none.
 failed='
+  def words: [splits("\\s+") | select(. != "")] | join(" ");
+  def is_source: test("^ +(with|on) ");
   .[] | select(.Result == "failed")
-  | [.Cause // "it could not be planned" | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
-  | "\(.Name): \(($said[] | select(startswith("Error: "))) // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
+  | (.Cause // "it could not be planned" | gsub("\n *exit status.*|\n *[*] .*|^error occurred:"; "") | gsub("\n +\n"; "\n\n")) as $output
+  | [$output | split("\n *Error: "; "")[1:][] | split("\n\n") | map(select(is_source | not) | words | select(. != ""))[:2] | join(": ")] as $errors
+  | {unit: .Name, command: "plan", problems: [$errors[] // ($output | words)]}'
 
-# For other units, report each status other than ready, each drift, and each problem of a resource or a Talos node. Otherwise report
-# unapplied changes.
-unwell='
+# For other units, each status other than ready, each drift, each problem of a resource or a Talos node, and each other change.
+planned='
   [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
+  | [$objects[].status? | strings | select(. != "ready")] as $statuses
   | [.checks[]? | select(.address.to_display == "check.nodes") | .instances[]?.problems[]?.message | split("\n")[1:][]] as $nodes
-  | any(.resource_changes[]?; .change.actions - ["no-op", "read"] != []) as $changes
-  | [([$objects[].status? | strings | select(. != "ready")] | unique | sort_by(test("quorum") | not)[]), $objects[].drift[]?, ($objects[] | "\(.name?): \(.problems[]?)"), $nodes[]] as $wrong
-  | select($changes or $wrong != [])
-  | "\($unit): \($wrong[] // "its configuration was not applied"). \(if $changes then "Run" else "See" end): (cd \($unit) && terragrunt \(if $changes then "apply" else "plan" end))"'
+  | [.resource_changes[]? | select(.change.actions - ["no-op", "read"] != [])] as $changes
+  | [$changes[] | select(.change.before.drift | length == 0).address] as $unapplied
+  | {unit: $unit, command: (if $changes == [] then "plan" else "apply" end), problems: [
+      ($statuses | sort_by(test("quorum") | not)[]),
+      $objects[].drift[]?,
+      ($objects[] | "\(.name?): \(.problems[]?)"),
+      $nodes[],
+      ($unapplied | select(. != []) | "its configuration was not applied: \(join(", "))")
+    ]}'
 
-wrong=$(
-  jq -r "$failed" "$plans/report.json"
-  cd "$plans/units" && find . -name tfplan.json | sort | while read -r plan; do
-    jq -r --arg unit "$(dirname "${plan#./}")" "$unwell" "$plan"
-  done
-)
+summary='
+  def once: reduce .[] as $line ([]; . + ([$line] - .));
+  sort_by(.unit)[] | select(.problems != [])
+  | "\n\(.unit): (cd \(.unit) && terragrunt \(.command))", "  - \(.problems | once[])"'
+
+jq "$failed" "$plans/report.json" >"$plans/problems" || exit 1
+find "$plans/units" -name tfplan.json | while read -r plan; do
+  jq --arg unit "$(dirname "${plan#"$plans"/units/}")" "$planned" "$plan" || exit 1
+done >>"$plans/problems" || exit 1
+wrong=$(jq --slurp --raw-output "$summary" "$plans/problems") || exit 1
 [ -n "$wrong" ] && printf '%s\n' "$wrong"
 case "$code" in
 0 | 2) ;;

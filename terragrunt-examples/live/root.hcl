@@ -6,17 +6,21 @@ locals {
   live = dirname(find_in_parent_folders("root.hcl"))
 
   credentials = read_terragrunt_config("${local.live}/common/credentials.hcl").locals
+  environment = read_terragrunt_config("${local.live}/common/environment.hcl").locals
 
-  # By default, state is stored next to this file, never in .terragrunt-cache, which may be deleted at any time.
-  # TG_STATE_DIRECTORY selects another directory. TG_STATE_BUCKET selects S3, which provides the locking and versioning that
-  # teams and CI need. TG_STATE_ENDPOINT selects S3-compatible storage, such as Ceph.
-  state_directory = get_env("TG_STATE_DIRECTORY", "${local.live}/.state")
-  state_bucket    = get_env("TG_STATE_BUCKET", "")
-  state_endpoint  = get_env("TG_STATE_ENDPOINT", "")
-  is_remote       = local.state_bucket != ""
+  # Local state is never stored in .terragrunt-cache, which may be deleted at any time.
+  state = merge(
+    { directory = "${local.live}/.state" },
+    read_terragrunt_config("${local.live}/common/state.hcl").locals, local.environment.overrides.state,
+  )
+  is_remote = local.state.bucket != ""
 
-  # Whether to request server-side encryption. MinIO and Ceph refuse such a write unless they have a KMS.
-  state_encrypt = read_terragrunt_config("${local.live}/common/switches.hcl").locals.is_on.TG_STATE_ENCRYPT
+  # MinIO and Ceph refuse server-side encryption unless they have a KMS.
+  is_encrypted = lookup(local.state, "encrypt", local.state.endpoint == "")
+
+  unit      = trimprefix(get_terragrunt_dir(), "${local.live}/")
+  files     = concat(["state", "ssh"], startswith(local.unit, "etcd/") ? ["etcd", local.unit] : ["clusters", "install-schematic", "proxmox"])
+  overrides = flatten([for file in local.files : lookup(local.environment.notes, file, [])])
 }
 
 remote_state {
@@ -27,18 +31,18 @@ remote_state {
   }
   config = [
     {
-      path = "${local.state_directory}/${path_relative_to_include("root")}/terraform.tfstate"
+      path = "${local.state.directory}/${path_relative_to_include("root")}/terraform.tfstate"
     },
     merge(
       {
-        bucket       = local.state_bucket
+        bucket       = local.state.bucket
         key          = "${path_relative_to_include("root")}/terraform.tfstate"
-        region       = get_env("TG_STATE_REGION", "us-east-1")
-        encrypt      = local.state_encrypt
+        region       = local.state.region
+        encrypt      = local.is_encrypted
         use_lockfile = true
       },
-      local.state_endpoint == "" ? {} : {
-        endpoint                    = local.state_endpoint
+      local.state.endpoint == "" ? {} : {
+        endpoint                    = local.state.endpoint
         use_path_style              = true
         skip_credentials_validation = true
         skip_requesting_account_id  = true
@@ -60,8 +64,14 @@ terraform {
   # State contains the secrets of the Talos clusters.
   before_hook "private" {
     commands = ["init"]
-    execute  = ["mkdir", "-p", "-m", "700", local.state_directory]
+    execute  = ["mkdir", "-p", "-m", "700", local.state.directory]
     if       = !local.is_remote
+  }
+
+  before_hook "overrides" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2", "Note: the environment overrides settings: ${join(", ", local.overrides)}."]
+    if       = length(local.overrides) > 0
   }
 
   # Secrets are passed in the environment to keep them out of files and plans.

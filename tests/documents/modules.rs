@@ -31,6 +31,9 @@ const REFERENCES: [&str; 2] = ["cluster", "issuer"];
 /// Another notation for the blocks of `etcd_rbac`, which the module generates.
 const RBAC_MAPS: [&str; 4] = ["roles", "users", "passwords", "password_versions"];
 
+/// The variables through which a Terragrunt unit passes the others.
+const OF_THE_TREE: [&str; 2] = ["settings", "is_new"];
+
 /// The concatenated files of a module.
 struct Module {
     name: &'static str,
@@ -82,31 +85,19 @@ impl Module {
         arguments
     }
 
-    /// Checks that a validation restricts the object at `path` to exactly these keys.
-    fn expect_keys(&self, path: &str, expected: &BTreeSet<&str>) {
-        let list = self.between(&format!("\n    \"{path}\" "), "]");
-        let listed: BTreeSet<_> = list.split('"').skip(1).step_by(2).collect();
-        assert_eq!(&listed, expected, "keys of {path} in {}", self.name);
-        let variable = self.variable(path.split('.').next().unwrap_or_default());
+    /// Checks that a variable is compared with this part of the schema, which lacks `except`.
+    fn expect_validation(&self, variable: &str, block: &str, except: &[&str]) {
+        let call =
+            format!("argument_errors({{ {variable} = var.{variable} }}, local.blocks) == \"\"");
         assert!(
-            variable.contains(&format!("local.keys[\"{path}\"])) == 0")),
-            "{} does not validate {path}",
+            self.variable(variable).contains(&call),
+            "{} does not validate {variable}",
             self.name
         );
-    }
-
-    /// Checks the keys of an attribute that is an object, or a list of objects.
-    fn expect_members(&self, path: &str, ty: &Type) {
-        match ty {
-            Type::List(element) => self.expect_members(path, element),
-            Type::Object(object) => {
-                self.expect_keys(path, &object.members.keys().map(String::as_str).collect());
-                for (name, member) in &object.members {
-                    self.expect_members(&join(path, name), member);
-                }
-            }
-            _ => {}
-        }
+        let mut entries = self.between("\n  blocks = {", "\n  }").lines();
+        let entry = entries.find(|line| line.starts_with(&format!("    {variable} ")));
+        let expected = except.iter().copied().chain([block]).collect();
+        assert_eq!(entry.map(quoted), Some(expected), "{variable} of {}", self.name);
     }
 
     /// Checks that an expression reads a secret from an ephemeral variable that accepts it.
@@ -121,7 +112,10 @@ impl Module {
         );
         if let Some(key) = rest.split('"').nth(1) {
             assert!(path.ends_with(key), "{path} is set to {expression}");
-            let accepted = self.between(&format!("\n    \"{variable}\" "), "]");
+            let lists = self.between("\n  secrets = {", "\n  }").split(']');
+            let start = variable.trim_end_matches("_secrets");
+            let accepted: String =
+                lists.filter(|list| list.trim_start().starts_with(start)).collect();
             assert!(
                 accepted.contains(&format!("\"{key}\"")),
                 "{variable} of {} refuses {key}",
@@ -131,21 +125,19 @@ impl Module {
     }
 
     /// Checks the block at `path` of a resource whose arguments are in `variable`.
-    fn expect_block(
-        &self,
-        arguments: &BTreeMap<String, &str>,
-        variable: &str,
-        path: &str,
-        block: &Block,
-    ) {
+    fn expect_block(&self, resource: &str, variable: &str, path: &str, block: &Block) {
         let source = join(variable, path);
         let is_reference = |attribute: &Attribute| {
             !variable.is_empty() && path.is_empty() && REFERENCES.contains(&attribute.name)
         };
-        let mut keys = BTreeSet::new();
+        let (arguments, mut keys, mut except) =
+            (self.arguments(resource), BTreeSet::new(), Vec::new());
         for attribute in &block.attributes {
             let is_alias = source == "rbac" && RBAC_MAPS.contains(&attribute.name);
             if attribute.mode == Mode::Computed || is_reference(attribute) || is_alias {
+                if attribute.mode != Mode::Computed && !attribute.write_only {
+                    except.push(attribute.name);
+                }
                 continue;
             }
             let place = join(path, attribute.name);
@@ -167,12 +159,14 @@ impl Module {
                 "{place} in {} is set to {expression}",
                 self.name
             );
-            self.expect_members(&join(&source, key), &attribute.ty);
+            if source.is_empty() && matches!(attribute.ty, Type::Object(_)) {
+                self.expect_validation(key, &join(resource, key), &[]);
+            }
             keys.insert(key);
         }
         for nested in &block.blocks {
             keys.insert(nested.name);
-            self.expect_block(arguments, variable, &join(path, nested.name), &nested.block);
+            self.expect_block(resource, variable, &join(path, nested.name), &nested.block);
         }
         match source.as_str() {
             "" => {
@@ -180,14 +174,14 @@ impl Module {
                 let missing: Vec<_> = keys.difference(&variables).collect();
                 assert!(missing.is_empty(), "{} lacks {missing:?}", self.name);
             }
-            "timeouts" => {
-                let validation = self.variable("timeouts");
-                let is_listed = |key: &&str| validation.contains(&format!("\"{key}\""));
-                assert!(keys.iter().all(is_listed), "{validation}");
-            }
-            _ => self.expect_keys(&source, &keys),
+            _ if source.contains('.') => {}
+            _ => self.expect_validation(&source, &join(resource, path), &except),
         }
     }
+}
+
+fn quoted(text: &str) -> BTreeSet<&str> {
+    text.split('"').skip(1).step_by(2).collect()
 }
 
 fn join(parent: &str, name: &str) -> String {
@@ -201,7 +195,7 @@ fn a_module_passes_on_every_attribute() {
         let mut found = resources().into_iter();
         let resource = found.find(|resource| resource.type_name() == name);
         let block = resource.expect("a resource").schema().block;
-        module.expect_block(&module.arguments(name), variable, "", &block);
+        module.expect_block(name, variable, "", &block);
     }
 }
 
@@ -216,9 +210,34 @@ fn no_variable_has_a_type_that_drops_unknown_keys() {
 fn the_module_for_many_clusters_passes_on_every_variable() {
     let one = Module::read("etcd-cluster");
     let (many, wave) = (Module::read("etcd-clusters"), Module::read("etcd-clusters/wave"));
-    let is_offered = |name: &&str| *name != "name" && !one.variable(name).contains("Deprecated");
+    let is_offered = |name: &&str| {
+        *name != "name" && !OF_THE_TREE.contains(name) && !one.variable(name).contains("Deprecated")
+    };
     for name in one.variables().filter(is_offered) {
         assert!(wave.text.contains(&format!("\n  {name} ")), "{name} is dropped");
         assert!(many.text.contains(&format!("\"{name}\"")), "{name} is refused");
+    }
+}
+
+#[test]
+fn every_variable_is_a_setting_or_a_secret() {
+    let settings = Module::read("settings/etcd");
+    let lists = settings.between("\n  names = {", "\n  }");
+    let names = |kind: &str| {
+        let list = lists.split(']').find(|list| list.trim_start().starts_with(kind));
+        quoted(list.expect("a list"))
+    };
+    for (name, kind) in [("etcd-cluster", "cluster"), ("etcd-ca", "ca")] {
+        let module = Module::read(name);
+        let variables = module.variables().filter(|name| !OF_THE_TREE.contains(name));
+        let (secret, public): (BTreeSet<_>, _) =
+            variables.partition(|name| module.variable(name).contains("ephemeral"));
+        assert!(secret.is_subset(&names("secret")), "{secret:?}");
+        assert_eq!(public, &names(kind) - &["ca_unit"].into());
+        // The unit passes the issuer, and the other two are renamed.
+        for name in &public - &["issuer", "hosts", "protected"].into() {
+            let uses = [format!("local.{kind}.{name}"), format!("local.settings, \"{name}\"")];
+            assert!(uses.iter().any(|text| module.text.contains(text)), "{name} is ignored");
+        }
     }
 }

@@ -18,34 +18,31 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
             "artifact_overrides = {}",
             "artifact_override = {}",
             "artifact_override",
-            "artifact_overrides, ",
+            "Did you mean artifact_overrides?",
         ),
         (
             "node_overrides = {}",
             "node_overrides = { terrawk01 = { memory = 32768 } }",
             "node_overrides.terrawk01.memory",
-            "cores, memory_mb, ",
+            "Supported settings: config_patches, cores, ",
         ),
         (
             "    use_sdn ",
             "    mtu = 9000\n    use_sdn ",
             "network.mtu",
-            "bridge_public, vlan_public, ",
+            "Supported settings: bridge_public, vlan_public, ",
         ),
         (
             "    use_sdn ",
             "    public_ipv4 = \"192.168.1.0/24\"\n    use_sdn ",
             "network.public_ipv4",
-            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn, \
-             ipv6. modules/address-plan derives the addresses from cluster_id.",
+            "Supported settings: bridge_public, ",
         ),
     ] {
         tree.edit(FILE, from, to)?;
         let plan = tree.terragrunt(UNIT, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_output(&format!(
-            "{FILE} sets {name}, which is not supported. Supported settings: {known}"
-        ));
+        plan.expect_output(&format!("{FILE} sets {name}, which is not supported. {known}"));
         tree.edit(FILE, to, from)?;
     }
     Ok(())
@@ -176,7 +173,7 @@ fn the_commands_of_a_copied_readme_overwrite_no_login() -> Outcome {
     let cluster = "clusters/cluster-103";
     tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?.expect_ok();
     tree.pretend(&format!("{cluster}/bootstrap"), &json!({"kubeconfig": "of ceres"}))?;
-    let readme = fs::read_to_string(tree.live(cluster).join("README.md"))?;
+    let readme = fs::read_to_string(tree.live("README.md"))?;
     let commands: Vec<_> =
         readme.lines().skip_while(|line| !line.starts_with("name=")).take(3).collect();
     let commands = format!("mkdir ~/.kube ~/.talos\n{}", commands.join("\n"));

@@ -9,7 +9,7 @@ use std::{error::Error, fs, os::unix::fs::PermissionsExt};
 
 use lab::{HostSpec, Release};
 use serde_json::json;
-use tests::{Outcome, Site, cluster::Member};
+use tests::{Outcome, Site, cluster::Member, page::code};
 
 use crate::{
     tree::{Tree, copy},
@@ -30,7 +30,7 @@ fn without_hosts() -> Result<Tree, Box<dyn Error>> {
 }
 
 /// Such a tree with a bucket, restore tests and shared access keys.
-fn with_shared_keys() -> Result<Tree, Box<dyn Error>> {
+pub(crate) fn with_shared_keys() -> Result<Tree, Box<dyn Error>> {
     let mut tree = without_hosts()?;
     tree.pretend("etcd/ca", &json!({"issuer": {"name": "main"}}))?;
     for (name, value) in [
@@ -59,8 +59,7 @@ fn an_input_that_no_module_has_is_refused() -> Outcome {
         tree.edit(&format!("{unit}/{file}"), before, &with_input)?;
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_output(input);
-        plan.expect_output("The module has no input named");
+        plan.expect_output(&format!("{file} sets {input}, which is not supported. Did you mean"));
     }
     Ok(())
 }
@@ -70,10 +69,7 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
     let tree = without_hosts()?;
     let restore = r#"restore = { from = "latest", s3 = { bucket = "acme", ca_cert = "PEM" } }"#;
     for (content, error) in [
-        (
-            format!("locals {{\n{restore}\n}}\n"),
-            "restore.s3 must be an object with only these keys",
-        ),
+        (format!("locals {{\n{restore}\n}}\n"), "restore.s3.ca_cert is not supported"),
         (
             "locals {}\ninputs = { metrics_port = 2381 }\n".to_owned(),
             "has inputs, which would be ignored",
@@ -92,18 +88,20 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
 fn the_restore_of_lost_clusters_changes_with_the_hosts_and_has_no_trigger() -> Outcome {
     let mut tree = with_shared_keys()?;
     tree.set("ETCD_RESTORE_LOST", "true");
-    let expect = |tree: &Tree, gone_nodes: &[&str]| -> Outcome {
+    let expect = |tree: &Tree, gone_nodes: &[&str], hosts: &str| -> Outcome {
         let s3 = json!({"bucket": "acme", "prefix": "prod", "region": "eu-central-1"});
-        let expected = json!({"from": "latest", "gone_nodes": gone_nodes, "s3": s3});
+        let expected = json!({
+            "from": "latest", "gone_nodes": gone_nodes, "confirm_recovery": hosts, "s3": s3,
+        });
         assert_eq!(inputs(tree, "etcd/k8s")?["restore"], expected);
         Ok(())
     };
-    expect(&tree, &["1", "replaced by 127.0.0.1"])?;
+    expect(&tree, &["1"], "127.0.0.1")?;
     tree.set("ETCD_HOSTS", "127.0.0.2,127.0.0.3");
-    expect(&tree, &["1", "2", "replaced by 127.0.0.2, 127.0.0.3"])?;
+    expect(&tree, &["1", "2"], "127.0.0.2, 127.0.0.3")?;
     let nodes = r#"nodes = { a = { host = "127.0.0.2", machine = "vm-7" } }"#;
     fs::write(tree.live("etcd/k8s/cluster.hcl"), format!("locals {{\n{nodes}\n}}\n"))?;
-    expect(&tree, &["a", "replaced by 127.0.0.2 (vm-7)"])
+    expect(&tree, &["a"], "127.0.0.2 (vm-7)")
 }
 
 #[test]
@@ -111,11 +109,15 @@ fn an_unclear_switch_keeps_a_protection_and_enables_nothing() -> Outcome {
     let mut tree = with_shared_keys()?;
     for (value, is_protected) in [("1", true), ("True", true), ("", true), ("OFF", false)] {
         tree.set("ETCD_PROTECTED", value);
-        assert_eq!(inputs(&tree, "etcd/k8s")?["deletion_protection"], is_protected, "{value}");
+        assert_eq!(
+            inputs(&tree, "etcd/k8s")?["deletion_protection"] != false,
+            is_protected,
+            "{value}"
+        );
     }
     for (value, deletes) in [("true", true), ("", false), ("No", false)] {
         tree.set("ETCD_DELETE_DATA", value);
-        assert_eq!(inputs(&tree, "etcd/k8s")?["delete_data"], deletes, "{value}");
+        assert_eq!(inputs(&tree, "etcd/k8s")?["delete_data"] == true, deletes, "{value}");
     }
     for name in ["ETCD_DELETE_DATA", "ETCD_RESTORE_LOST"] {
         tree.set(name, "1");
@@ -123,6 +125,16 @@ fn an_unclear_switch_keeps_a_protection_and_enables_nothing() -> Outcome {
         assert_ne!(plan.code, 0, "{plan}");
         plan.expect_output(&format!("{name} is invalid"));
         tree.set(name, "0");
+    }
+    Ok(())
+}
+
+/// Runs the first commands of a section, and writes its files. `adapt` gets the content of each.
+fn add_units(tree: &Tree, page: &str, heading: &str, adapt: impl Fn(&str) -> String) -> Outcome {
+    tree.shell("etcd", &format!("set -e\n{}", code(page, heading, "shell")?[0]))?.expect_ok();
+    for content in code(page, heading, "hcl")? {
+        let file = content.lines().next().and_then(|line| line.strip_prefix("# "));
+        fs::write(tree.live("etcd").join(file.ok_or("a file name")?), adapt(&content))?;
     }
     Ok(())
 }
@@ -228,13 +240,11 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     for host in site.hosts() {
         host.root_text(&["sh", "-ec", &format!("echo nonsense > {KEY}")])?;
     }
-    let shared = "common/units/etcd-cluster.hcl";
+    let shared = "common/etcd.hcl";
     let good = fs::read_to_string(tree.live(shared))?;
     let option =
         format!("extra_options = {{ auth-token = \"jwt,sign-method=RS256,priv-key={KEY}\" }}");
-    tree.edit(shared, "    issuer ", &format!("    {option}\n    issuer "))?;
-    // It has options of its own.
-    tree.edit("etcd/config/cluster.hcl", "extra_options ", "# extra_options ")?;
+    tree.edit(shared, "locals {", &format!("locals {{\n{option}"))?;
     let apply = tree.all("etcd", &["apply", "-no-color"])?;
     assert_ne!(apply.code, 0, "{apply}");
     apply.expect_output("Change of cluster events");
@@ -246,13 +256,13 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     }
     assert_eq!(met, 1, "members that got the option");
     fs::write(tree.live(shared), good)?;
-    tree.edit("etcd/config/cluster.hcl", "# extra_options ", "extra_options ")?;
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     Ok(())
 }
 
 mod soak {
     mod own_ca;
+    mod readme;
     mod recovery;
 
     use super::*;
@@ -283,7 +293,7 @@ mod soak {
         first.kill()?;
         let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
         assert_eq!(night.code, 2, "{night}");
-        let lines: Vec<_> = night.text.lines().rev().take(20).collect();
+        let lines: Vec<_> = night.text.rsplit("\n\n").take(4).collect();
         let says = |words: &[&str]| {
             let reported = |line: &&str| words.iter().all(|word| line.contains(word));
             assert!(lines.iter().any(reported), "{words:?}: {lines:#?}");

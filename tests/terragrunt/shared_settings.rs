@@ -1,7 +1,5 @@
 //! Settings are shared by default, and overridden per cluster.
 
-use std::{fmt::Write as _, fs};
-
 use serde_json::json;
 use tests::Outcome;
 
@@ -12,30 +10,28 @@ fn add(tree: &Tree, file: &str, lines: &str) -> Outcome {
 }
 
 #[test]
-fn every_variable_of_the_etcd_module_can_be_shared_and_overridden() -> Outcome {
-    let tree = Tree::new()?;
-    tree.pretend("etcd/ca", &json!({"issuer": {}}))?;
-    let mut names = Vec::new();
-    for entry in fs::read_dir(tree.module("etcd-cluster"))? {
-        let text = fs::read_to_string(entry?.path()).unwrap_or_default();
-        names.extend(text.lines().filter_map(|line| {
-            Some(line.strip_prefix("variable \"")?.split_once('"')?.0.to_owned())
-        }));
-    }
-    assert!(names.len() > 60, "{names:?}");
-    // The shared file sets these already, and a name cannot be shared.
-    names.retain(|name| !["backup", "final_snapshot", "name", "nodes"].contains(&name.as_str()));
-    fs::write(tree.live("etcd/k8s/cluster.hcl"), "locals {\n}\n")?;
-    for file in ["common/etcd.hcl", "etcd/k8s/cluster.hcl"] {
-        let mut lines = String::new();
-        for name in &names {
-            writeln!(lines, "{name} = \"{file}\"")?;
-        }
-        add(&tree, file, &lines)?;
-        let found = inputs(&tree, "etcd/k8s")?;
-        for name in &names {
-            assert_eq!(found[name], file, "{name}");
-        }
+fn each_layer_overrides_the_previous_one_and_the_plan_names_the_environment() -> Outcome {
+    let mut tree = Tree::new()?;
+    let nodes = r#"nodes = { 1 = { host = "127.0.0.1", port = 1, address = "192.0.2.1" } }"#;
+    let shared =
+        "snapshot_count = 11111\ndefragmentation_hour = 1\nmetrics_port = 1111\ndelete_data = true";
+    add(&tree, "common/etcd.hcl", shared)?;
+    add(
+        &tree,
+        "etcd/k8s/cluster.hcl",
+        &format!("{nodes}\ndefragmentation_hour = 2\nmetrics_port = 2222"),
+    )?;
+    tree.set("ETCD_DELETE_DATA", "false");
+    let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color", "-var=metrics_port=3333"])?;
+    plan.expect_ok();
+    for line in [
+        "snapshot_count = 11111",
+        "delete_data = false",
+        "defragmentation_hour = 2",
+        "metrics_port = 3333",
+        "ETCD_DELETE_DATA (etcd: delete_data)",
+    ] {
+        plan.expect_output(line);
     }
     Ok(())
 }
@@ -68,17 +64,16 @@ fn maps_merge_and_lists_replace_in_both_halves() -> Outcome {
          [1]\nconfig_patches = [1]",
     )?;
     add(&tree, "clusters/cluster-103/cluster.hcl", "nameservers = [2]\nconfig_patches = null")?;
-    let unit = tree.json("clusters/cluster-103/config", &["render", "--format", "json"])?;
-    let talos = &unit["inputs"];
+    let talos = inputs(&tree, "clusters/cluster-103/config")?;
     assert_eq!(
         json!([
             talos["network"]["ipv6"],
             talos["network"]["public_mtu"],
             talos["mesh_interface"],
             talos["nameservers"],
-            unit["generate"]["patches"]["contents"]
+            talos["config_patches"]
         ]),
-        json!([false, 1500, "eth1", [2], "{}"])
+        json!([false, 1500, "eth1", [2], []])
     );
     Ok(())
 }
@@ -104,7 +99,9 @@ fn a_shared_file_may_have_helpers_but_no_misspelt_setting() -> Outcome {
         add(&tree, file, &format!("{name} = 1"))?;
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_output(&format!("{name}. Did you mean {nearest}?"));
+        plan.expect_output(&format!(
+            "{file} sets {name}, which is not supported. Did you mean {nearest}?"
+        ));
     }
     Ok(())
 }

@@ -72,6 +72,15 @@ impl Tree {
         Ok(tree)
     }
 
+    /// Copies a release's units and modules over this tree, or the current ones. States and caches
+    /// stay.
+    pub(crate) fn switch_to(&self, release: Option<&str>) -> Result<(), Box<dyn Error>> {
+        let other = release.map_or_else(Self::new, Self::of_release)?;
+        fs::copy(self.live("common/versions.hcl"), other.live("common/versions.hcl"))?;
+        copy(&other.live(""), &self.live(""))?;
+        replace(&self.module(""), &other.module(""))
+    }
+
     /// A fresh copy with the same variables and nothing else in common, as another machine has it.
     pub(crate) fn elsewhere(&self) -> Result<Self, Box<dyn Error>> {
         let mut other = Self::new()?;

@@ -7,14 +7,41 @@ use tests::Outcome;
 
 use crate::{
     layout::CLUSTERS,
-    tree::{SHARED_INSTALLER, SHARED_ISO, Tree, files},
+    tree::{SHARED_INSTALLER, SHARED_ISO, Tree, copy, files},
 };
 
 const NODES: [&str; 3] = ["pve01", "pve02", "pve03"];
 
-/// The inputs of a unit as its module gets them.
+/// The variables of a unit's module, including those from its settings, without nulls.
 pub(crate) fn inputs(tree: &Tree, unit: &str) -> Result<Json, Box<dyn Error>> {
-    Ok(tree.json(unit, &["render", "--format", "json"])?["inputs"].clone())
+    let rendered = tree.json(unit, &["render", "--format", "json"])?;
+    let mut inputs = rendered["inputs"].as_object().ok_or("inputs")?.clone();
+    for name in ["settings", "patches"] {
+        let contents = rendered["generate"][name]["contents"].as_str().unwrap_or("{}");
+        inputs.append(&mut serde_json::from_str(contents)?);
+    }
+    let mut variables = serde_json::Map::new();
+    if let Some(settings) = inputs.remove("settings") {
+        let kind = if tree.live(unit).join("ca.hcl").exists() { "ca" } else { "cluster" };
+        let given =
+            json!({"kind": kind, "settings": settings, "artifacts": inputs.remove("artifacts")});
+        let scratch = tempfile::tempdir()?;
+        copy(&tree.module("settings"), scratch.path())?;
+        let module = scratch.path().join(if unit.starts_with("etcd") { "etcd" } else { "talos" });
+        fs::write(module.join("terraform.tfvars.json"), given.to_string())?;
+        tree.tofu(&module, &["get"])?.expect_ok();
+        tree.tofu(&module, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
+        variables =
+            serde_json::from_str(&tree.tofu(&module, &["output", "-json", "variables"])?.text)?;
+    }
+    variables.append(&mut inputs);
+    Ok(without_nulls(variables.into()))
+}
+
+fn without_nulls(value: Json) -> Json {
+    let Json::Object(entries) = value else { return value };
+    let set = entries.into_iter().filter(|(_, value)| !value.is_null());
+    set.map(|(name, value)| (name, without_nulls(value))).collect()
 }
 
 #[test]
@@ -34,6 +61,7 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             "public_mtu": 1500,
             "mesh_mtu": 8930,
             "use_sdn": true,
+            "ipv6": true,
         });
         for unit in [&compute, &config] {
             assert_eq!(unit["cluster_name"], name);

@@ -5,8 +5,7 @@ locals {
   # factory: Image Factory assembles an image from official extensions. Nothing is built locally.
   # imager: the imager runs on build_host and also supports custom extensions, such as FRR for BGP.
   mode        = "factory"
-  factory_url = get_env("TALOS_FACTORY_URL", "https://factory.talos.dev")
-  has_frr     = local.mode == "imager"
+  factory_url = "https://factory.talos.dev"
 
   # Factory mode: official extensions by name. Image Factory selects the builds for the Talos version. The order affects the
   # image ID.
@@ -36,6 +35,7 @@ locals {
   build_extension      = false
   extension_repository = "registry.example.org/infra/talos-frr-extension"
   extension_version    = "v1.0.18"
+  container_engine     = "docker"
 
   # Talos 1.11 and later support only the unified cgroup hierarchy; the argument is for older versions. Never set
   # talos.platform here. It overrides the boot image's platform, so a new VM would not receive its addresses from Proxmox.
@@ -50,5 +50,5 @@ locals {
   installer_tag        = local.versions.talos_version
   iso_name             = "talos-frr-${local.versions.talos_version}-${local.versions.talos_platform}-${local.versions.talos_architecture}.iso"
   artifact_repository  = "registry.example.org/infra/talos-frr-images"
-  build_host           = get_env("TALOS_BUILD_HOST", "")
+  build_host           = ""
 }

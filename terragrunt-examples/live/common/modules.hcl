@@ -4,8 +4,4 @@ locals {
   # this tree. Set `repository` to the URL from which you cloned the provider.
   ref        = ""
   repository = "https://git.example.com/terraform-provider-etcd.git"
-
-  # A unit passes this and its module's name to format(), so a literal % must be doubled.
-  directory = local.ref == "" ? "${dirname(get_terragrunt_dir())}/../modules//" : "git::${local.repository}//terragrunt-examples/modules/"
-  source    = "${replace(local.directory, "%", "%%")}%s${local.ref == "" ? "" : "?ref=${replace(local.ref, "%", "%%")}"}"
 }

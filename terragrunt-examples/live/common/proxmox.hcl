@@ -1,6 +1,6 @@
 # The Proxmox cluster that runs all VMs.
 locals {
-  endpoint = get_env("PROXMOX_VE_ENDPOINT", "https://pve01.example:8006")
+  endpoint = "https://pve01.example:8006"
   nodes    = ["pve01", "pve02", "pve03"]
 
   # Storage for boot images. It must allow the content type iso. An image is uploaded once to shared storage, or once per
@@ -9,17 +9,9 @@ locals {
 
   # TLS verification of the API: a CA file, or the SHA-256 fingerprint of a self-signed certificate. The Proxmox provider,
   # which manages the VMs, can only use the system's root certificates or skip verification.
-  ca_file     = get_env("PROXMOX_VE_CA_FILE", "")
-  fingerprint = get_env("PROXMOX_VE_FINGERPRINT", "")
-  insecure    = read_terragrunt_config("${get_terragrunt_dir()}/switches.hcl").locals.is_on.PROXMOX_VE_INSECURE
-
-  # The configuration of the Proxmox provider in every unit that uses it.
-  provider = <<-EOF
-    provider "proxmox" {
-      endpoint = ${jsonencode(local.endpoint)}
-      insecure = ${local.insecure}
-    }
-  EOF
+  ca_file     = ""
+  fingerprint = ""
+  insecure    = false
 
   # The existing EVPN controller with which 0-sdn-setup creates its zone. On a site without SDN, set null to skip that unit.
   evpn_controller = "evpn"

@@ -3,21 +3,21 @@ variable "backup_key" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.backup_key), local.keys["backup_key"])) == 0, var.backup_key == null)
-    error_message = "backup_key must be an object with only these keys: ${join(", ", local.keys["backup_key"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup_key), local.keys["backup_key"]))}.", "")}"
+    condition     = provider::etcd::argument_errors({ backup_key = var.backup_key }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ backup_key = var.backup_key }, local.blocks)
   }
 }
 
 resource "etcd_backup_key" "this" {
-  count = var.backup_key == null ? 0 : 1
+  count = local.backup_key == null ? 0 : 1
 
-  alias               = var.backup_key.alias
-  encrypters          = try(var.backup_key.encrypters, null)
-  decrypters          = var.backup_key.decrypters
-  region              = try(var.backup_key.region, null)
-  endpoint            = try(var.backup_key.endpoint, null)
-  rotation_days       = try(var.backup_key.rotation_days, null)
-  deletion_days       = try(var.backup_key.deletion_days, null)
-  tags                = try(var.backup_key.tags, null)
-  deletion_protection = coalesce(try(var.backup_key.deletion_protection, null), local.deletion_protection)
+  alias               = local.backup_key.alias
+  encrypters          = try(local.backup_key.encrypters, null)
+  decrypters          = local.backup_key.decrypters
+  region              = try(local.backup_key.region, null)
+  endpoint            = try(local.backup_key.endpoint, null)
+  rotation_days       = try(local.backup_key.rotation_days, null)
+  deletion_days       = try(local.backup_key.deletion_days, null)
+  tags                = try(local.backup_key.tags, null)
+  deletion_protection = coalesce(try(local.backup_key.deletion_protection, null), local.deletion_protection)
 }

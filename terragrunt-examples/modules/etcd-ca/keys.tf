@@ -1,38 +1,18 @@
-# The keys that each object variable accepts. These variables have the type any, because the conversion to an object type
-# drops unknown keys. A test compares the lists with the provider's schema.
+# Object variables have the type any, because an object type drops unknown keys. These are the keys that they accept.
 locals {
-  keys = {
-    "restore"                 = ["from", "root_fingerprint", "kms_endpoint", "kms_region", "s3", "kms_credentials"]
-    "restore.s3"              = ["bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "access_key_id"]
-    "restore.kms_credentials" = ["access_key_id"]
-    "restore_secrets"         = ["s3.secret_access_key", "kms_credentials.secret_access_key"]
-
-    "backup" = [
-      "name", "nodes", "enabled", "schedule", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory",
-      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "read_only_user", "s3", "kms_credentials", "passphrase",
-      "retention", "rehearsal", "point_in_time_recovery", "ping", "proxy", "timeouts",
-    ]
-    "backup.s3" = [
-      "bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "server_side_encryption", "sse_kms_key_id",
-      "access_key_id",
-    ]
-    "backup.kms_credentials"           = ["access_key_id"]
-    "backup.passphrase"                = []
-    "backup.retention"                 = ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly", "delete_versions", "access_key_id"]
-    "backup.rehearsal"                 = ["node", "schedule", "access_key_id", "kms_credentials"]
-    "backup.rehearsal.kms_credentials" = ["access_key_id"]
-    "backup.point_in_time_recovery"    = ["interval", "days"]
-    "backup.ping"                      = []
-    "backup.proxy"                     = []
-    "backup.timeouts"                  = ["create", "read", "update", "delete"]
-    "backup_secrets" = [
+  blocks = {
+    backup     = { block = "etcd_backup_schedule", except = ["cluster", "issuer"] }
+    backup_key = { block = "etcd_backup_key" }
+    restore    = { block = "etcd_step_ca.restore" }
+    timeouts   = { block = "etcd_step_ca.timeouts" }
+  }
+  shared_blocks = { backup = local.blocks.backup, ca_backup = local.blocks.backup }
+  secrets = {
+    restore = ["s3.secret_access_key", "kms_credentials.secret_access_key"]
+    backup = [
       "s3.secret_access_key", "kms_credentials.secret_access_key", "passphrase.value", "retention.secret_access_key",
       "rehearsal.identity", "rehearsal.secret_access_key", "rehearsal.kms_credentials.secret_access_key", "ping.success_url",
       "ping.failure_url", "ping.rehearsal_url", "proxy.url", "proxy.no_proxy",
-    ]
-
-    "backup_key" = [
-      "alias", "encrypters", "decrypters", "region", "endpoint", "rotation_days", "deletion_days", "tags", "deletion_protection",
     ]
   }
 }

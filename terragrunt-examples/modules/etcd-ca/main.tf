@@ -8,33 +8,33 @@ terraform {
 }
 
 resource "etcd_step_ca" "this" {
-  name                = var.name
+  name                = local.ca.name
   nodes               = local.nodes
-  active_node         = var.active_node
-  standbys_renew      = var.standbys_renew
-  certificate_domain  = var.certificate_domain
-  may_issue           = var.may_issue
-  port                = var.port
-  instance            = var.instance
-  provisioner_name    = var.provisioner_name
-  min_lifetime        = var.min_lifetime
-  default_lifetime    = var.default_lifetime
-  max_lifetime        = var.max_lifetime
+  active_node         = coalesce(local.ca.active_node, "1")
+  standbys_renew      = local.ca.standbys_renew
+  certificate_domain  = local.ca.certificate_domain
+  may_issue           = local.ca.may_issue
+  port                = local.ca.port
+  instance            = local.ca.instance
+  provisioner_name    = local.ca.provisioner_name
+  min_lifetime        = local.ca.min_lifetime
+  default_lifetime    = local.ca.default_lifetime
+  max_lifetime        = local.ca.max_lifetime
   deletion_protection = local.deletion_protection
-  delete_data         = var.delete_data
-  forget_unreachable  = var.forget_unreachable
-  read_only_user      = var.read_only_user
+  delete_data         = local.ca.delete_data
+  forget_unreachable  = local.ca.forget_unreachable
+  read_only_user      = local.ca.read_only_user
 
-  parent_root             = var.parent_root
-  signed_chain            = var.signed_chain
-  import_certificate      = var.import_certificate
+  parent_root             = local.ca.parent_root
+  signed_chain            = local.ca.signed_chain
+  import_certificate      = local.ca.import_certificate
   import_key              = var.import_key
-  import_certificate_file = var.import_certificate_file
-  import_key_file         = var.import_key_file
-  take_over_unit          = var.take_over_unit
+  import_certificate_file = local.ca.import_certificate_file
+  import_key_file         = local.ca.import_key_file
+  take_over_unit          = local.ca.take_over_unit
 
   dynamic "restore" {
-    for_each = var.restore[*]
+    for_each = local.ca.restore[*]
     content {
       from             = restore.value.from
       root_fingerprint = try(restore.value.root_fingerprint, null)
@@ -68,7 +68,7 @@ resource "etcd_step_ca" "this" {
   }
 
   dynamic "timeouts" {
-    for_each = length(var.timeouts) > 0 ? [var.timeouts] : []
+    for_each = length(local.ca.timeouts) > 0 ? [local.ca.timeouts] : []
     content {
       create = lookup(timeouts.value, "create", null)
       read   = lookup(timeouts.value, "read", null)

@@ -1,20 +1,21 @@
 # The variables mirror the resource's arguments. null selects the resource's default.
 
 variable "name" {
-  description = "Name of the CA."
+  description = "Name of the CA. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "nodes" {
-  description = "The CA's hosts by node key, in the format of the resource's nodes attribute. Required unless the deprecated hosts is set."
+  description = "The CA's hosts by node key, in the format of the resource's nodes attribute. Required without settings."
   type        = any
   default     = null
 }
 
 variable "active_node" {
-  description = "Key of the node that issues certificates."
+  description = "Key of the node that issues certificates. Default: \"1\"."
   type        = string
-  default     = "1"
+  default     = null
 }
 
 variable "certificate_domain" {
@@ -143,7 +144,7 @@ variable "timeouts" {
   type        = map(string)
   default     = {}
   validation {
-    condition     = length(setsubtract(keys(var.timeouts), ["create", "read", "update", "delete"])) == 0
-    error_message = "timeouts supports only the keys create, read, update and delete."
+    condition     = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks)
   }
 }

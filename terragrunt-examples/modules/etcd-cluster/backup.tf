@@ -3,48 +3,8 @@ variable "backup" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.backup), local.keys["backup"])) == 0, var.backup == null)
-    error_message = "backup must be an object with only these keys: ${join(", ", local.keys["backup"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup), local.keys["backup"]))}.", "")}"
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.s3), local.keys["backup.s3"])) == 0, try(var.backup.s3, null) == null)
-    error_message = "backup.s3 must be an object with only these keys: ${join(", ", local.keys["backup.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.s3), local.keys["backup.s3"]))}.", "")} Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.kms_credentials), local.keys["backup.kms_credentials"])) == 0, try(var.backup.kms_credentials, null) == null)
-    error_message = "backup.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.kms_credentials), local.keys["backup.kms_credentials"]))}.", "")} Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.passphrase), local.keys["backup.passphrase"])) == 0, try(var.backup.passphrase, null) == null)
-    error_message = "backup.passphrase must be an empty object. Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.retention), local.keys["backup.retention"])) == 0, try(var.backup.retention, null) == null)
-    error_message = "backup.retention must be an object with only these keys: ${join(", ", local.keys["backup.retention"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.retention), local.keys["backup.retention"]))}.", "")} Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.rehearsal), local.keys["backup.rehearsal"])) == 0, try(var.backup.rehearsal, null) == null)
-    error_message = "backup.rehearsal must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.rehearsal), local.keys["backup.rehearsal"]))}.", "")} Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.rehearsal.kms_credentials), local.keys["backup.rehearsal.kms_credentials"])) == 0, try(var.backup.rehearsal.kms_credentials, null) == null)
-    error_message = "backup.rehearsal.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.rehearsal.kms_credentials), local.keys["backup.rehearsal.kms_credentials"]))}.", "")} Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.point_in_time_recovery), local.keys["backup.point_in_time_recovery"])) == 0, try(var.backup.point_in_time_recovery, null) == null)
-    error_message = "backup.point_in_time_recovery must be an object with only these keys: ${join(", ", local.keys["backup.point_in_time_recovery"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.point_in_time_recovery), local.keys["backup.point_in_time_recovery"]))}.", "")}"
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.ping), local.keys["backup.ping"])) == 0, try(var.backup.ping, null) == null)
-    error_message = "backup.ping must be an empty object. Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.proxy), local.keys["backup.proxy"])) == 0, try(var.backup.proxy, null) == null)
-    error_message = "backup.proxy must be an empty object. Set its secrets in backup_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.backup.timeouts), local.keys["backup.timeouts"])) == 0, try(var.backup.timeouts, null) == null)
-    error_message = "backup.timeouts must be an object with only these keys: ${join(", ", local.keys["backup.timeouts"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.timeouts), local.keys["backup.timeouts"]))}.", "")}"
+    condition     = provider::etcd::argument_errors({ backup = var.backup }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ backup = var.backup }, local.blocks)
   }
 }
 
@@ -55,13 +15,13 @@ variable "backup_secrets" {
   nullable    = false
   ephemeral   = true
   validation {
-    condition     = length(setsubtract(keys(var.backup_secrets), local.keys["backup_secrets"])) == 0
-    error_message = "backup_secrets supports only these keys: ${join(", ", local.keys["backup_secrets"])}."
+    condition     = length(setsubtract(keys(var.backup_secrets), local.secrets.backup)) == 0
+    error_message = "backup_secrets supports only these keys: ${join(", ", local.secrets.backup)}."
   }
   validation {
     condition = alltrue([
       for path in keys(var.backup_secrets) : try(
-        startswith(path, "rehearsal.kms_credentials.") ? var.backup.rehearsal.kms_credentials != null : var.backup[split(".", path)[0]] != null,
+        startswith(path, "rehearsal.kms_credentials.") ? local.backup.rehearsal.kms_credentials != null : local.backup[split(".", path)[0]] != null,
         false,
       )
     ])
@@ -78,34 +38,34 @@ variable "backup_schedule" {
 locals {
   # A call that was valid in version 0.2.2 must plan no change, so its backups stay uncompressed.
   is_released_backup = (
-    var.backup_key == null &&
-    length(setsubtract(try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule"])) == 0 &&
-    length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
+    local.backup_key == null &&
+    length(setsubtract(try(keys(local.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule"])) == 0 &&
+    length(setsubtract(try(keys(local.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
   )
 }
 
 resource "etcd_backup_schedule" "this" {
-  count = var.backup == null ? 0 : 1
+  count = local.backup == null ? 0 : 1
 
   cluster             = etcd_cluster.this.cluster
-  name                = try(coalesce(var.backup.name), var.name)
-  nodes               = [local.nodes, try(var.backup.nodes, null)][try(var.backup.nodes == null, true) ? 0 : 1]
-  enabled             = try(var.backup.enabled, null)
-  schedule            = try(coalesce(var.backup_schedule, try(var.backup.schedule, null)), null)
-  recipients          = try(var.backup.recipients, null)
-  kms_key_id          = try(coalesce(var.backup.kms_key_id), can(var.backup.recipients[0]) || can(keys(var.backup.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
-  kms_region          = try(var.backup.kms_region, null)
-  kms_endpoint        = try(var.backup.kms_endpoint, null)
-  compression         = try(coalesce(var.backup.compression), local.is_released_backup ? null : "zstd")
-  directory           = try(var.backup.directory, null)
-  secrets_version     = try(var.backup.secrets_version, null)
-  deletion_protection = coalesce(try(var.backup.deletion_protection, null), local.deletion_protection)
-  delete_data         = try(var.backup.delete_data, null)
-  forget_unreachable  = try(coalesce(try(var.backup.forget_unreachable, null), var.forget_unreachable), null)
-  read_only_user      = try(var.backup.read_only_user, var.read_only_user)
+  name                = try(coalesce(local.backup.name), local.cluster.name)
+  nodes               = [local.nodes, try(local.backup.nodes, null)][try(local.backup.nodes == null, true) ? 0 : 1]
+  enabled             = try(local.backup.enabled, null)
+  schedule            = try(coalesce(local.cluster.backup_schedule, try(local.backup.schedule, null)), null)
+  recipients          = try(local.backup.recipients, null)
+  kms_key_id          = try(coalesce(local.backup.kms_key_id), can(local.backup.recipients[0]) || can(keys(local.backup.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
+  kms_region          = try(local.backup.kms_region, null)
+  kms_endpoint        = try(local.backup.kms_endpoint, null)
+  compression         = try(coalesce(local.backup.compression), local.is_released_backup ? null : "zstd")
+  directory           = try(local.backup.directory, null)
+  secrets_version     = try(local.backup.secrets_version, null)
+  deletion_protection = coalesce(try(local.backup.deletion_protection, null), local.deletion_protection)
+  delete_data         = try(local.backup.delete_data, null)
+  forget_unreachable  = try(coalesce(try(local.backup.forget_unreachable, null), local.cluster.forget_unreachable), null)
+  read_only_user      = try(local.backup.read_only_user, local.cluster.read_only_user)
 
   dynamic "s3" {
-    for_each = try(var.backup.s3[*], [])
+    for_each = try(local.backup.s3[*], [])
     content {
       bucket                 = s3.value.bucket
       prefix                 = try(s3.value.prefix, null)
@@ -121,7 +81,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "kms_credentials" {
-    for_each = try(var.backup.kms_credentials[*], [])
+    for_each = try(local.backup.kms_credentials[*], [])
     content {
       access_key_id     = try(kms_credentials.value.access_key_id, null)
       secret_access_key = lookup(var.backup_secrets, "kms_credentials.secret_access_key", null)
@@ -129,14 +89,14 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "passphrase" {
-    for_each = try(var.backup.passphrase[*], [])
+    for_each = try(local.backup.passphrase[*], [])
     content {
       value = lookup(var.backup_secrets, "passphrase.value", null)
     }
   }
 
   dynamic "retention" {
-    for_each = try(var.backup.retention[*], [])
+    for_each = try(local.backup.retention[*], [])
     content {
       node              = try(retention.value.node, null)
       days              = try(retention.value.days, null)
@@ -152,7 +112,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "rehearsal" {
-    for_each = try(var.backup.rehearsal[*], [])
+    for_each = try(local.backup.rehearsal[*], [])
     content {
       node              = rehearsal.value.node
       schedule          = try(rehearsal.value.schedule, null)
@@ -171,7 +131,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "point_in_time_recovery" {
-    for_each = try(var.backup.point_in_time_recovery[*], [])
+    for_each = try(local.backup.point_in_time_recovery[*], [])
     content {
       interval = try(point_in_time_recovery.value.interval, null)
       days     = try(point_in_time_recovery.value.days, null)
@@ -179,7 +139,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "ping" {
-    for_each = try(var.backup.ping[*], [])
+    for_each = try(local.backup.ping[*], [])
     content {
       success_url   = lookup(var.backup_secrets, "ping.success_url", null)
       failure_url   = lookup(var.backup_secrets, "ping.failure_url", null)
@@ -188,7 +148,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "proxy" {
-    for_each = try(var.backup.proxy[*], [])
+    for_each = try(local.backup.proxy[*], [])
     content {
       url      = lookup(var.backup_secrets, "proxy.url", null)
       no_proxy = lookup(var.backup_secrets, "proxy.no_proxy", null)
@@ -196,7 +156,7 @@ resource "etcd_backup_schedule" "this" {
   }
 
   dynamic "timeouts" {
-    for_each = try(var.backup.timeouts[*], [])
+    for_each = try(local.backup.timeouts[*], [])
     content {
       create = try(timeouts.value.create, null)
       read   = try(timeouts.value.read, null)

@@ -4,24 +4,17 @@ variable "client_certificates" {
   default     = {}
   nullable    = false
   validation {
-    condition     = try(alltrue([for certificate in values(var.client_certificates) : length(setsubtract(keys(certificate), local.keys["client_certificates"])) == 0]), false)
-    error_message = "client_certificates must be a map of objects with only these keys: ${join(", ", local.keys["client_certificates"])}."
-  }
-  validation {
-    condition = alltrue([
-      for certificate in try(values(var.client_certificates), []) :
-      try(length(setsubtract(keys(certificate.timeouts), local.keys["client_certificates.timeouts"])) == 0, try(certificate.timeouts, null) == null)
-    ])
-    error_message = "The timeouts of a client certificate must be an object with only these keys: ${join(", ", local.keys["client_certificates.timeouts"])}."
+    condition     = provider::etcd::argument_errors({ client_certificates = var.client_certificates }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ client_certificates = var.client_certificates }, local.blocks)
   }
 }
 
 resource "etcd_client_certificate" "this" {
-  for_each = var.client_certificates
+  for_each = local.client_certificates
 
   cluster              = etcd_cluster.this.cluster
   issuer_password      = var.issuer_password
-  name                 = try(coalesce(each.value.name), "${var.name}-${each.key}")
+  name                 = try(coalesce(each.value.name), "${local.cluster.name}-${each.key}")
   nodes                = try(each.value.nodes, null)
   common_name          = try(each.value.common_name, null)
   sans                 = try(each.value.sans, null)
@@ -36,11 +29,11 @@ resource "etcd_client_certificate" "this" {
   renew_trigger        = try(each.value.renew_trigger, null)
   reload_unit          = try(each.value.reload_unit, null)
   revoke_on_destroy    = try(each.value.revoke_on_destroy, null)
-  trusted_roots        = try(each.value.trusted_roots, var.trusted_roots)
+  trusted_roots        = try(each.value.trusted_roots, local.cluster.trusted_roots)
   deletion_protection  = coalesce(try(each.value.deletion_protection, null), local.deletion_protection)
-  delete_data          = try(coalesce(try(each.value.delete_data, null), var.delete_data), null)
-  forget_unreachable   = try(coalesce(try(each.value.forget_unreachable, null), var.forget_unreachable), null)
-  read_only_user       = try(each.value.read_only_user, var.read_only_user)
+  delete_data          = try(coalesce(try(each.value.delete_data, null), local.cluster.delete_data), null)
+  forget_unreachable   = try(coalesce(try(each.value.forget_unreachable, null), local.cluster.forget_unreachable), null)
+  read_only_user       = try(each.value.read_only_user, local.cluster.read_only_user)
 
   dynamic "timeouts" {
     for_each = try(each.value.timeouts[*], [])

@@ -5,7 +5,7 @@ variable "hosts" {
   type        = map(string)
   default     = null
   validation {
-    condition     = (var.hosts == null) != (var.nodes == null)
+    condition     = (var.hosts == null) != (var.nodes == null) || (var.hosts == null && var.settings != null)
     error_message = "Set nodes or its deprecated alias hosts, but not both."
   }
 }
@@ -22,8 +22,8 @@ variable "protected" {
 
 locals {
   # Uses an index, because a conditional would convert nodes with different attributes to one type.
-  nodes               = [var.nodes, { for key, host in coalesce(var.hosts, {}) : key => { host = host } }][var.hosts == null ? 0 : 1]
-  deletion_protection = coalesce(var.deletion_protection, var.protected, true)
+  nodes               = [local.cluster.nodes, { for key, host in coalesce(var.hosts, {}) : key => { host = host } }][var.hosts == null ? 0 : 1]
+  deletion_protection = coalesce(var.deletion_protection, var.protected, lookup(local.settings, "deletion_protection", true))
 }
 
 check "deprecated_variables" {

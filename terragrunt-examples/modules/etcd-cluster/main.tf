@@ -13,64 +13,65 @@ module "no_mocks" {
 }
 
 resource "etcd_cluster" "this" {
-  name                      = var.name
-  version                   = var.etcd_version
+  name                      = local.cluster.name
+  version                   = local.cluster.etcd_version
   issuer                    = var.issuer
   issuer_password           = var.issuer_password
   nodes                     = local.nodes
-  client_port               = var.client_port
-  peer_port                 = var.peer_port
-  metrics_port              = var.metrics_port
-  metrics_address           = var.metrics_address
-  http_gateway              = var.http_gateway
-  password_only_clients     = var.password_only_clients
-  certificate_revocation    = var.certificate_revocation
-  verify_client_name        = var.verify_client_name
-  certificate_dir           = var.certificate_dir
-  config_dir                = var.config_dir
-  bin_dir                   = var.bin_dir
-  certificate_domain        = var.certificate_domain
-  client_admission          = var.client_admission
-  defragmentation_hour      = var.defragmentation_hour
-  data_dir                  = var.data_dir
-  wal_dir                   = var.wal_dir
-  server_sans               = var.server_sans
-  take_over                 = var.take_over
-  converge                  = var.converge
-  retire                    = var.retire
-  take_over_credentials     = var.take_over_credentials
-  accept_losses             = var.accept_losses
-  join_endpoints            = var.join_endpoints
-  clients_moved             = var.clients_moved
-  plaintext_client_port     = var.plaintext_client_port
-  certificate_lifetime      = var.certificate_lifetime
-  renewal_timers            = var.renewal_timers
-  renew_trigger             = var.renew_trigger
-  restart_trigger           = var.restart_trigger
-  trusted_roots             = var.trusted_roots
-  admin_user                = var.admin_user == null && var.rbac != null ? "root" : var.admin_user
-  user                      = var.user
-  release_sha256            = var.release_sha256
-  heartbeat_interval_ms     = var.heartbeat_interval_ms
-  election_timeout_ms       = var.election_timeout_ms
-  snapshot_count            = var.snapshot_count
-  quota_backend_bytes       = var.quota_backend_bytes
-  auto_compaction_mode      = var.auto_compaction_mode
-  auto_compaction_retention = var.auto_compaction_retention
-  extra_options             = var.extra_options
+  client_port               = local.cluster.client_port
+  peer_port                 = local.cluster.peer_port
+  metrics_port              = local.cluster.metrics_port
+  metrics_address           = local.cluster.metrics_address
+  http_gateway              = local.cluster.http_gateway
+  password_only_clients     = local.cluster.password_only_clients
+  certificate_revocation    = local.cluster.certificate_revocation
+  verify_client_name        = local.cluster.verify_client_name
+  certificate_dir           = local.cluster.certificate_dir
+  config_dir                = local.cluster.config_dir
+  bin_dir                   = local.cluster.bin_dir
+  certificate_domain        = local.cluster.certificate_domain
+  client_admission          = local.cluster.client_admission
+  defragmentation_hour      = local.cluster.defragmentation_hour
+  data_dir                  = local.cluster.data_dir
+  wal_dir                   = local.cluster.wal_dir
+  server_sans               = local.cluster.server_sans
+  take_over                 = local.cluster.take_over
+  converge                  = local.cluster.converge
+  retire                    = local.cluster.retire
+  take_over_credentials     = local.cluster.take_over_credentials
+  accept_losses             = local.cluster.accept_losses
+  join_endpoints            = local.cluster.join_endpoints
+  clients_moved             = local.cluster.clients_moved
+  plaintext_client_port     = local.cluster.plaintext_client_port
+  certificate_lifetime      = local.cluster.certificate_lifetime
+  renewal_timers            = local.cluster.renewal_timers
+  renew_trigger             = local.cluster.renew_trigger
+  restart_trigger           = local.cluster.restart_trigger
+  trusted_roots             = local.cluster.trusted_roots
+  admin_user                = local.cluster.admin_user == null && local.cluster.rbac != null ? "root" : local.cluster.admin_user
+  user                      = local.cluster.user
+  release_sha256            = local.cluster.release_sha256
+  heartbeat_interval_ms     = local.cluster.heartbeat_interval_ms
+  election_timeout_ms       = local.cluster.election_timeout_ms
+  snapshot_count            = local.cluster.snapshot_count
+  quota_backend_bytes       = local.cluster.quota_backend_bytes
+  auto_compaction_mode      = local.cluster.auto_compaction_mode
+  auto_compaction_retention = local.cluster.auto_compaction_retention
+  extra_options             = local.cluster.extra_options
   deletion_protection       = local.deletion_protection
-  delete_data               = var.delete_data
-  forget_unreachable        = var.forget_unreachable
-  read_only_user            = var.read_only_user
+  delete_data               = local.cluster.delete_data
+  forget_unreachable        = local.cluster.forget_unreachable
+  read_only_user            = local.cluster.read_only_user
 
   dynamic "restore" {
-    for_each = var.restore[*]
+    for_each = local.cluster.restore[*]
     content {
       from                      = restore.value.from
       to_time                   = try(restore.value.to_time, null)
       to_revision               = try(restore.value.to_revision, null)
       trigger                   = try(restore.value.trigger, null)
       gone_nodes                = try(restore.value.gone_nodes, null)
+      confirm_recovery          = try(restore.value.confirm_recovery, null)
       cluster                   = try(restore.value.cluster, null)
       kms_region                = try(restore.value.kms_region, null)
       kms_endpoint              = try(restore.value.kms_endpoint, null)
@@ -103,7 +104,7 @@ resource "etcd_cluster" "this" {
   }
 
   dynamic "final_snapshot" {
-    for_each = var.final_snapshot[*]
+    for_each = local.cluster.final_snapshot[*]
     content {
       recipients   = try(final_snapshot.value.recipients, null)
       kms_key_id   = try(coalesce(final_snapshot.value.kms_key_id), can(final_snapshot.value.recipients[0]) ? null : one(etcd_backup_key.this[*].arn))
@@ -129,7 +130,7 @@ resource "etcd_cluster" "this" {
   }
 
   dynamic "timeouts" {
-    for_each = length(var.timeouts) > 0 ? [var.timeouts] : []
+    for_each = length(local.cluster.timeouts) > 0 ? [local.cluster.timeouts] : []
     content {
       create = lookup(timeouts.value, "create", null)
       read   = lookup(timeouts.value, "read", null)

@@ -5,16 +5,8 @@ variable "restore" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.restore), local.keys["restore"])) == 0, var.restore == null)
-    error_message = "restore must be an object with only these keys: ${join(", ", local.keys["restore"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore), local.keys["restore"]))}.", "")}"
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.restore.s3), local.keys["restore.s3"])) == 0, try(var.restore.s3, null) == null)
-    error_message = "restore.s3 must be an object with only these keys: ${join(", ", local.keys["restore.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore.s3), local.keys["restore.s3"]))}.", "")} Set its secrets in restore_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.restore.kms_credentials), local.keys["restore.kms_credentials"])) == 0, try(var.restore.kms_credentials, null) == null)
-    error_message = "restore.kms_credentials must be an object with only these keys: ${join(", ", local.keys["restore.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore.kms_credentials), local.keys["restore.kms_credentials"]))}.", "")} Set its secrets in restore_secrets."
+    condition     = provider::etcd::argument_errors({ restore = var.restore }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ restore = var.restore }, local.blocks)
   }
 }
 
@@ -39,13 +31,13 @@ variable "restore_secrets" {
   nullable    = false
   ephemeral   = true
   validation {
-    condition     = length(setsubtract(keys(var.restore_secrets), local.keys["restore_secrets"])) == 0
-    error_message = "restore_secrets supports only these keys: ${join(", ", local.keys["restore_secrets"])}."
+    condition     = length(setsubtract(keys(var.restore_secrets), local.secrets.restore)) == 0
+    error_message = "restore_secrets supports only these keys: ${join(", ", local.secrets.restore)}."
   }
   validation {
     condition = alltrue([
       for path in keys(var.restore_secrets) : try(
-        var.restore[split(".", path)[0]] != null,
+        local.cluster.restore[split(".", path)[0]] != null,
         false,
       )
     ])
@@ -58,11 +50,7 @@ variable "final_snapshot" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.final_snapshot), local.keys["final_snapshot"])) == 0, var.final_snapshot == null)
-    error_message = "final_snapshot must be an object with only these keys: ${join(", ", local.keys["final_snapshot"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.final_snapshot), local.keys["final_snapshot"]))}.", "")}"
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.final_snapshot.s3), local.keys["final_snapshot.s3"])) == 0, try(var.final_snapshot.s3, null) == null)
-    error_message = "final_snapshot.s3 must be an object with only these keys: ${join(", ", local.keys["final_snapshot.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.final_snapshot.s3), local.keys["final_snapshot.s3"]))}.", "")}"
+    condition     = provider::etcd::argument_errors({ final_snapshot = var.final_snapshot }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ final_snapshot = var.final_snapshot }, local.blocks)
   }
 }

@@ -4,13 +4,13 @@ variable "signed_certificates" {
   default     = {}
   nullable    = false
   validation {
-    condition     = try(alltrue([for certificate in values(var.signed_certificates) : length(setsubtract(keys(certificate), local.keys["signed_certificates"])) == 0]), false)
-    error_message = "signed_certificates must be a map of objects with only these keys: ${join(", ", local.keys["signed_certificates"])}."
+    condition     = provider::etcd::argument_errors({ signed_certificates = var.signed_certificates }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ signed_certificates = var.signed_certificates }, local.blocks)
   }
 }
 
 resource "etcd_signed_certificate" "this" {
-  for_each = var.signed_certificates
+  for_each = local.signed_certificates
 
   cluster              = etcd_cluster.this.cluster
   csr                  = each.value.csr

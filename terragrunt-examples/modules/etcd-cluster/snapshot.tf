@@ -3,20 +3,8 @@ variable "snapshot" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.snapshot), local.keys["snapshot"])) == 0, var.snapshot == null)
-    error_message = "snapshot must be an object with only these keys: ${join(", ", local.keys["snapshot"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.snapshot), local.keys["snapshot"]))}.", "")}"
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.snapshot.s3), local.keys["snapshot.s3"])) == 0, try(var.snapshot.s3, null) == null)
-    error_message = "snapshot.s3 must be an object with only these keys: ${join(", ", local.keys["snapshot.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.snapshot.s3), local.keys["snapshot.s3"]))}.", "")} Set its secrets in snapshot_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.snapshot.kms_credentials), local.keys["snapshot.kms_credentials"])) == 0, try(var.snapshot.kms_credentials, null) == null)
-    error_message = "snapshot.kms_credentials must be an object with only these keys: ${join(", ", local.keys["snapshot.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.snapshot.kms_credentials), local.keys["snapshot.kms_credentials"]))}.", "")} Set its secrets in snapshot_secrets."
-  }
-  validation {
-    condition     = try(length(setsubtract(keys(var.snapshot.passphrase), local.keys["snapshot.passphrase"])) == 0, try(var.snapshot.passphrase, null) == null)
-    error_message = "snapshot.passphrase must be an empty object. Set its secrets in snapshot_secrets."
+    condition     = provider::etcd::argument_errors({ snapshot = var.snapshot }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ snapshot = var.snapshot }, local.blocks)
   }
 }
 
@@ -27,31 +15,31 @@ variable "snapshot_secrets" {
   nullable    = false
   ephemeral   = true
   validation {
-    condition     = length(setsubtract(keys(var.snapshot_secrets), local.keys["snapshot_secrets"])) == 0
-    error_message = "snapshot_secrets supports only these keys: ${join(", ", local.keys["snapshot_secrets"])}."
+    condition     = length(setsubtract(keys(var.snapshot_secrets), local.secrets.snapshot)) == 0
+    error_message = "snapshot_secrets supports only these keys: ${join(", ", local.secrets.snapshot)}."
   }
   validation {
-    condition     = alltrue([for path in keys(var.snapshot_secrets) : try(var.snapshot[split(".", path)[0]] != null, false)])
+    condition     = alltrue([for path in keys(var.snapshot_secrets) : try(local.snapshot[split(".", path)[0]] != null, false)])
     error_message = "snapshot_secrets has a secret for a block that snapshot lacks. Add the block, as {} if it has no other arguments, or remove the secret."
   }
 }
 
 resource "etcd_snapshot" "this" {
-  count = var.snapshot == null ? 0 : 1
+  count = local.snapshot == null ? 0 : 1
 
   cluster      = etcd_cluster.this.cluster
-  triggers     = try(var.snapshot.triggers, null)
-  nodes        = try(var.snapshot.nodes, null)
-  recipients   = try(var.snapshot.recipients, null)
-  kms_key_id   = try(coalesce(var.snapshot.kms_key_id), can(var.snapshot.recipients[0]) || can(keys(var.snapshot.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
-  kms_region   = try(var.snapshot.kms_region, null)
-  kms_endpoint = try(var.snapshot.kms_endpoint, null)
-  compression  = try(coalesce(var.snapshot.compression), "zstd")
-  directory    = try(var.snapshot.directory, null)
-  node         = try(var.snapshot.node, null)
+  triggers     = try(local.snapshot.triggers, null)
+  nodes        = try(local.snapshot.nodes, null)
+  recipients   = try(local.snapshot.recipients, null)
+  kms_key_id   = try(coalesce(local.snapshot.kms_key_id), can(local.snapshot.recipients[0]) || can(keys(local.snapshot.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
+  kms_region   = try(local.snapshot.kms_region, null)
+  kms_endpoint = try(local.snapshot.kms_endpoint, null)
+  compression  = try(coalesce(local.snapshot.compression), "zstd")
+  directory    = try(local.snapshot.directory, null)
+  node         = try(local.snapshot.node, null)
 
   dynamic "s3" {
-    for_each = try(var.snapshot.s3[*], [])
+    for_each = try(local.snapshot.s3[*], [])
     content {
       bucket                 = s3.value.bucket
       prefix                 = try(s3.value.prefix, null)
@@ -67,7 +55,7 @@ resource "etcd_snapshot" "this" {
   }
 
   dynamic "kms_credentials" {
-    for_each = try(var.snapshot.kms_credentials[*], [])
+    for_each = try(local.snapshot.kms_credentials[*], [])
     content {
       access_key_id     = try(kms_credentials.value.access_key_id, null)
       secret_access_key = lookup(var.snapshot_secrets, "kms_credentials.secret_access_key", null)
@@ -75,7 +63,7 @@ resource "etcd_snapshot" "this" {
   }
 
   dynamic "passphrase" {
-    for_each = try(var.snapshot.passphrase[*], [])
+    for_each = try(local.snapshot.passphrase[*], [])
     content {
       value = lookup(var.snapshot_secrets, "passphrase.value", null)
     }

@@ -1,20 +1,17 @@
 # The variables mirror the resource's arguments. null selects the resource's default.
 
 variable "name" {
-  description = "Name of the cluster."
+  description = "Name of the cluster. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "issuer" {
   description = "The CA that issues the cluster's certificates: the issuer output of the CA's unit."
   type        = any
   validation {
-    condition     = try(length(setsubtract(keys(var.issuer), local.keys["issuer"])) == 0, var.issuer == null)
-    error_message = "issuer must be an object with only these keys: ${join(", ", local.keys["issuer"])}."
-  }
-  validation {
-    condition     = try(alltrue([for node in var.issuer.nodes : length(setsubtract(keys(node), local.keys["issuer.nodes"])) == 0]), false)
-    error_message = "issuer.nodes must be a list of objects with only these keys: ${join(", ", local.keys["issuer.nodes"])}."
+    condition     = provider::etcd::argument_errors({ issuer = var.issuer }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ issuer = var.issuer }, local.blocks)
   }
 }
 
@@ -26,7 +23,7 @@ variable "issuer_password" {
 }
 
 variable "nodes" {
-  description = "The members' hosts by node key, in the format of the resource's nodes attribute. Required unless the deprecated hosts is set."
+  description = "The members' hosts by node key, in the format of the resource's nodes attribute. Required without settings."
   type        = any
   default     = null
 }
@@ -168,8 +165,8 @@ variable "take_over_credentials" {
   type        = any
   default     = null
   validation {
-    condition     = try(length(setsubtract(keys(var.take_over_credentials), local.keys["take_over_credentials"])) == 0, var.take_over_credentials == null)
-    error_message = "take_over_credentials must be an object with only these keys: ${join(", ", local.keys["take_over_credentials"])}."
+    condition     = provider::etcd::argument_errors({ take_over_credentials = var.take_over_credentials }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ take_over_credentials = var.take_over_credentials }, local.blocks)
   }
 }
 
@@ -316,7 +313,7 @@ variable "timeouts" {
   type        = map(string)
   default     = {}
   validation {
-    condition     = length(setsubtract(keys(var.timeouts), ["create", "read", "update", "delete"])) == 0
-    error_message = "timeouts supports only the keys create, read, update and delete."
+    condition     = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks) == ""
+    error_message = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks)
   }
 }

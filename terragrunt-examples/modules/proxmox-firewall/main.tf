@@ -132,6 +132,8 @@ resource "proxmox_virtual_environment_firewall_ipset" "cluster" {
   cidr {
     name = "fd00:255:${each.key}::/64"
   }
+
+  depends_on = [module.settings]
 }
 
 resource "proxmox_virtual_environment_cluster_firewall_security_group" "cluster" {

@@ -29,7 +29,7 @@ resource "proxmox_sdn_zone_evpn" "this" {
     ]
   }
 
-  depends_on = [proxmox_sdn_applier.destroy, module.plan]
+  depends_on = [proxmox_sdn_applier.destroy, module.plan, module.settings]
 }
 
 resource "proxmox_sdn_vnet" "cluster" {

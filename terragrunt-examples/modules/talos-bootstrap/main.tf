@@ -27,7 +27,7 @@ resource "terraform_data" "machine" {
     each.value.role == "controlplane" ? ". If it replaces a VM, first remove the old etcd member with `talosctl etcd remove-member ID`" : "",
   ])
 
-  depends_on = [module.no_mocks]
+  depends_on = [module.no_mocks, module.settings]
 }
 
 # The first configuration of a VM. Maintenance mode accepts no apply_mode that rules out a reboot.

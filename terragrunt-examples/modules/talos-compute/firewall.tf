@@ -1,13 +1,13 @@
 # Filters the VMs' incoming traffic with a security group, once the firewall of the Proxmox cluster is enabled.
 
 resource "proxmox_virtual_environment_firewall_rules" "node" {
-  for_each = { for name, node in module.plan.nodes : name => node if var.security_group != null }
+  for_each = { for name, node in module.plan.nodes : name => node if local.cluster.security_group != null }
 
   node_name = proxmox_virtual_environment_vm.node[each.key].node_name
   vm_id     = each.value.vm_id
 
   rule {
-    security_group = var.security_group
+    security_group = local.cluster.security_group
   }
 
   # Proxmox deletes the firewall of a VM with it.
@@ -18,7 +18,7 @@ resource "proxmox_virtual_environment_firewall_rules" "node" {
 
 # After the rules, so that the policy never drops traffic that they accept.
 resource "proxmox_virtual_environment_firewall_options" "node" {
-  for_each = { for name, node in module.plan.nodes : name => node if var.security_group != null }
+  for_each = { for name, node in module.plan.nodes : name => node if local.cluster.security_group != null }
 
   node_name     = proxmox_virtual_environment_firewall_rules.node[each.key].node_name
   vm_id         = each.value.vm_id
@@ -38,7 +38,7 @@ resource "proxmox_virtual_environment_firewall_options" "node" {
 locals {
   unfiltered = [
     for name, vm in proxmox_virtual_environment_vm.node : name
-    if var.security_group != null && !alltrue([for device in vm.network_device : device.firewall == true])
+    if local.cluster.security_group != null && !alltrue([for device in vm.network_device : device.firewall == true])
   ]
 }
 

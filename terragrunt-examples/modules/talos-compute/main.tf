@@ -1,23 +1,23 @@
 module "plan" {
   source        = "../address-plan"
-  cluster_id    = var.cluster_id
-  cluster_name  = var.cluster_name
-  controlplanes = var.controlplanes
-  workers       = var.workers
-  proxmox_nodes = var.proxmox_nodes
-  gua_prefix    = var.gua_prefix
-  ipv6          = var.network.ipv6
+  cluster_id    = local.cluster.cluster_id
+  cluster_name  = local.cluster.cluster_name
+  controlplanes = local.cluster.controlplanes
+  workers       = local.cluster.workers
+  proxmox_nodes = local.cluster.proxmox_nodes
+  gua_prefix    = local.cluster.gua_prefix
+  ipv6          = local.network.ipv6
 }
 
 module "overrides" {
   source               = "../artifact-overrides"
-  overrides            = var.artifact_overrides
-  shared_talos_version = var.shared_talos_version
+  overrides            = local.cluster.artifact_overrides
+  shared_talos_version = local.cluster.shared_talos_version
 }
 
 module "no_mocks" {
   source = "../no-mocks"
-  values = values(var.talos_image_file_ids)
+  values = values(local.cluster.talos_image_file_ids)
 }
 
 locals {
@@ -26,16 +26,18 @@ locals {
     worker       = { cores = 4, memory_mb = 16384, disk_gb = 100 }
   }
   without_override = { cores = null, memory_mb = null, disk_gb = null, gpu_passthrough = null }
-  unknown_nodes    = setsubtract(keys(var.node_overrides), keys(module.plan.nodes))
+  overrides        = { for name, node in module.plan.nodes : name => lookup(local.cluster.node_overrides, name, local.without_override) }
+  without_image    = [for node, file_id in local.cluster.talos_image_file_ids : node if file_id == null]
+  unknown_nodes    = setsubtract(keys(local.cluster.node_overrides), keys(module.plan.nodes))
 }
 
 resource "proxmox_virtual_environment_vm" "node" {
   for_each = module.plan.nodes
 
   name        = each.key
-  description = "Talos ${each.value.role} of cluster ${var.cluster_name} (${var.cluster_id})"
+  description = "Talos ${each.value.role} of cluster ${local.cluster.cluster_name} (${local.cluster.cluster_id})"
   # Proxmox sorts tags, so an unsorted list would cause a diff.
-  tags      = sort(["talos", "cluster-${var.cluster_id}", each.value.role])
+  tags      = sort(["talos", "cluster-${local.cluster.cluster_id}", each.value.role])
   node_name = each.value.proxmox_node
   vm_id     = each.value.vm_id
 
@@ -62,25 +64,25 @@ resource "proxmox_virtual_environment_vm" "node" {
   }
 
   cpu {
-    cores = coalesce(lookup(var.node_overrides, each.key, local.without_override).cores, local.sizes[each.value.role].cores)
+    cores = coalesce(local.overrides[each.key].cores, local.sizes[each.value.role].cores)
     type  = "host"
   }
 
   memory {
-    dedicated = coalesce(lookup(var.node_overrides, each.key, local.without_override).memory_mb, local.sizes[each.value.role].memory_mb)
+    dedicated = coalesce(local.overrides[each.key].memory_mb, local.sizes[each.value.role].memory_mb)
   }
 
   efi_disk {
-    datastore_id = var.storage_default
+    datastore_id = local.cluster.storage_default
     file_format  = "raw"
     type         = "4m"
   }
 
   disk {
     interface    = "scsi0"
-    datastore_id = var.storage_default
+    datastore_id = local.cluster.storage_default
     file_format  = "raw"
-    size         = coalesce(lookup(var.node_overrides, each.key, local.without_override).disk_gb, local.sizes[each.value.role].disk_gb)
+    size         = coalesce(local.overrides[each.key].disk_gb, local.sizes[each.value.role].disk_gb)
     discard      = "on"
     ssd          = true
   }
@@ -88,31 +90,31 @@ resource "proxmox_virtual_environment_vm" "node" {
   # A q35 machine has only ide0 and ide2. The initialization block uses ide2.
   cdrom {
     interface = "ide0"
-    file_id   = var.talos_image_file_ids[each.value.proxmox_node]
+    file_id   = local.cluster.talos_image_file_ids[each.value.proxmox_node]
   }
 
   network_device {
-    bridge      = var.network.bridge_public
-    vlan_id     = var.network.vlan_public
-    mtu         = var.network.public_mtu
+    bridge      = local.network.bridge_public
+    vlan_id     = local.network.vlan_public
+    mtu         = local.network.public_mtu
     mac_address = upper(each.value.public_mac)
-    firewall    = var.security_group != null
+    firewall    = local.cluster.security_group != null
   }
 
   dynamic "network_device" {
-    for_each = var.network.use_sdn ? [true] : []
+    for_each = local.network.use_sdn ? [true] : []
     content {
-      bridge      = var.network.bridge_mesh
-      vlan_id     = var.network.vlan_mesh
-      mtu         = var.network.mesh_mtu
+      bridge      = local.network.bridge_mesh
+      vlan_id     = local.network.vlan_mesh
+      mtu         = local.network.mesh_mtu
       mac_address = upper(each.value.mesh_mac)
-      firewall    = var.security_group != null
+      firewall    = local.cluster.security_group != null
     }
   }
 
   # The VM's addresses until it receives its machine configuration.
   initialization {
-    datastore_id = var.storage_default
+    datastore_id = local.cluster.storage_default
     interface    = "ide2"
     ip_config {
       ipv4 {
@@ -120,7 +122,7 @@ resource "proxmox_virtual_environment_vm" "node" {
         gateway = module.plan.network.public_ipv4_gateway
       }
       dynamic "ipv6" {
-        for_each = var.network.ipv6 ? [true] : []
+        for_each = local.network.ipv6 ? [true] : []
         content {
           address = "${each.value.public_ipv6}/64"
           gateway = module.plan.network.public_ipv6_gateway
@@ -130,11 +132,11 @@ resource "proxmox_virtual_environment_vm" "node" {
   }
 
   dynamic "hostpci" {
-    for_each = lookup(var.node_overrides, each.key, local.without_override).gpu_passthrough[*]
+    for_each = local.overrides[each.key].gpu_passthrough[*]
     content {
       device  = "hostpci0"
       mapping = hostpci.value.mapping
-      pcie    = hostpci.value.pcie
+      pcie    = try(coalesce(hostpci.value.pcie), true)
     }
   }
 
@@ -147,6 +149,14 @@ resource "proxmox_virtual_environment_vm" "node" {
       cdrom[0].file_id, node_name, disk[0].datastore_id, efi_disk[0].datastore_id, initialization[0].datastore_id, network_device,
     ]
 
+    precondition {
+      condition     = !local.network.use_sdn || (local.network.bridge_mesh != null && local.network.mesh_mtu != null)
+      error_message = "use_sdn is true, but bridge_mesh or mesh_mtu is missing."
+    }
+    precondition {
+      condition     = length(local.without_image) == 0
+      error_message = "No boot image is available on ${join(", ", local.without_image)}. Add the missing nodes to nodes in common/proxmox.hcl, apply artifacts/registry, and plan again."
+    }
     precondition {
       condition     = length(local.unknown_nodes) == 0
       error_message = "node_overrides refers to unknown nodes: ${join(", ", local.unknown_nodes)}. The cluster's nodes are ${join(", ", keys(module.plan.nodes))}."
@@ -166,7 +176,7 @@ check "machines_that_run" {
   assert {
     condition = alltrue([
       for vm in proxmox_virtual_environment_vm.node :
-      vm.disk[0].datastore_id == var.storage_default && vm.network_device[0].bridge == var.network.bridge_public && vm.network_device[0].vlan_id == var.network.vlan_public
+      vm.disk[0].datastore_id == local.cluster.storage_default && vm.network_device[0].bridge == local.network.bridge_public && vm.network_device[0].vlan_id == local.network.vlan_public
     ])
     error_message = "The storage or network of existing VMs differs from cluster.hcl. An apply does not move them. Move them in Proxmox one at a time, and wait for `talosctl health` to pass after each."
   }

@@ -1,16 +1,16 @@
 output "talos_version" {
   description = "Talos version of the cluster."
-  value       = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(var.talos_version, "v")}"), module.overrides.tagged_talos_version)
+  value       = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(local.cluster.talos_version, "v")}"), module.overrides.tagged_talos_version)
 }
 
 output "kubernetes_version" {
   description = "Kubernetes version, without the v prefix."
-  value       = try(trimprefix(var.kubernetes_version, "v"), null)
+  value       = try(trimprefix(local.cluster.kubernetes_version, "v"), null)
 }
 
 output "talos_image_file_ids" {
   description = "Boot image for new VMs, by Proxmox node."
-  value       = var.talos_image_file_ids
+  value       = local.cluster.talos_image_file_ids
 }
 
 output "nodes" {
@@ -20,7 +20,7 @@ output "nodes" {
       role         = node.role
       proxmox_node = proxmox_virtual_environment_vm.node[name].node_name
       vm_id        = proxmox_virtual_environment_vm.node[name].vm_id
-      public_ipv6  = var.network.ipv6 ? node.public_ipv6 : null
+      public_ipv6  = local.network.ipv6 ? node.public_ipv6 : null
       public_ipv4  = node.public_ipv4
     }
   }
@@ -29,7 +29,7 @@ output "nodes" {
 output "networks" {
   description = "Networks of the VMs. Their gateways must already exist."
   value = join("", [
-    var.network.ipv6 ? "${module.plan.network.public_ipv6} with gateway ${module.plan.network.public_ipv6_gateway}, " : "",
+    local.network.ipv6 ? "${module.plan.network.public_ipv6} with gateway ${module.plan.network.public_ipv6_gateway}, " : "",
     "${module.plan.network.public_ipv4} with gateway ${module.plan.network.public_ipv4_gateway}: modules/address-plan makes all addresses",
   ])
 }

@@ -1,35 +1,41 @@
 variable "cluster_id" {
-  description = "Cluster ID, from which all addresses are derived."
+  description = "Cluster ID, from which all addresses are derived. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "cluster_name" {
-  description = "Name of the cluster."
+  description = "Name of the cluster. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "controlplanes" {
-  description = "Number of control plane nodes."
+  description = "Number of control plane nodes. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "workers" {
-  description = "Number of worker nodes."
+  description = "Number of worker nodes. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes that run the VMs."
+  description = "Proxmox nodes that run the VMs. Required without settings."
   type        = list(string)
+  default     = null
 }
 
 variable "storage_default" {
-  description = "Proxmox storage for the VM disks."
+  description = "Proxmox storage for the VM disks. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "network" {
-  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it."
+  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it. Required without settings."
   type = object({
     bridge_public = string
     vlan_public   = number
@@ -40,10 +46,7 @@ variable "network" {
     mesh_mtu      = optional(number)
     ipv6          = optional(bool, true)
   })
-  validation {
-    condition     = !var.network.use_sdn || (var.network.bridge_mesh != null && var.network.mesh_mtu != null)
-    error_message = "use_sdn is true, but bridge_mesh or mesh_mtu is missing."
-  }
+  default = null
 }
 
 variable "node_overrides" {
@@ -69,22 +72,21 @@ variable "gua_prefix" {
 }
 
 variable "talos_image_file_ids" {
-  description = "File ID of the boot image by Proxmox node, such as resources:iso/talos.iso. With local storage, each node has an identical copy."
+  description = "File ID of the boot image by Proxmox node, such as resources:iso/talos.iso. With local storage, each node has an identical copy. Required without settings."
   type        = map(string)
-  validation {
-    condition     = alltrue([for file_id in values(var.talos_image_file_ids) : file_id != null])
-    error_message = "No boot image is available on ${join(", ", [for node, file_id in var.talos_image_file_ids : node if file_id == null])}. Add the missing nodes to nodes in common/proxmox.hcl, apply artifacts/registry, and plan again."
-  }
+  default     = null
 }
 
 variable "talos_version" {
-  description = "Talos version of the boot image."
+  description = "Talos version of the boot image. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "kubernetes_version" {
-  description = "Kubernetes version of the cluster."
+  description = "Kubernetes version of the cluster. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "artifact_overrides" {

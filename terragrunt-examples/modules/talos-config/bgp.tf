@@ -24,10 +24,10 @@ locals {
 
   # "numbered" peers with the gateway's address. "unnumbered" is the peering of the deprecated variable frr: it accepts any
   # neighbour on the interface, so several nodes on one VNet peer with each other.
-  has_mesh         = var.network.use_sdn && var.network.ipv6
+  has_mesh         = local.network.use_sdn && local.network.ipv6
   previous_peering = !local.had_bgp ? "none" : local.had_mesh_address ? "numbered" : "unnumbered"
-  first_peering    = var.frr ? "unnumbered" : var.installer_has_frr == true && local.has_mesh ? "numbered" : "none"
-  peering          = var.bgp != null ? (var.bgp ? "numbered" : "none") : local.exists ? local.previous_peering : local.first_peering
+  first_peering    = var.frr ? "unnumbered" : local.cluster.installer_has_frr == true && local.has_mesh ? "numbered" : "none"
+  peering          = local.cluster.bgp != null ? (local.cluster.bgp ? "numbered" : "none") : local.exists ? local.previous_peering : local.first_peering
   has_bgp          = local.peering != "none"
 
   uses_loopbacks = local.exists ? local.had_loopbacks : var.frr
@@ -37,7 +37,7 @@ locals {
   address_refusal = try(compact([
     local.uses_loopbacks && !local.has_bgp && (local.had_bgp || !local.exists) ? "The etcd members of this cluster reach each other only through BGP, so it cannot be disabled. Remove bgp = false." : "",
     local.has_bgp && !local.has_mesh && !var.frr ? "This cluster runs BGP, which needs the mesh network and IPv6. Set network.use_sdn and network.ipv6 to true${local.or_disable}." : "",
-    local.has_bgp && var.installer_has_frr == false ? "This cluster runs BGP, but the shared installer has no FRR. Use mode imager, pin an installer with FRR in artifact_overrides${local.or_disable}." : "",
+    local.has_bgp && local.cluster.installer_has_frr == false ? "This cluster runs BGP, but the shared installer has no FRR. Use mode imager, pin an installer with FRR in artifact_overrides${local.or_disable}." : "",
   ])[0], null)
 
   frr = {
@@ -54,7 +54,7 @@ locals {
             loopback    = node.loopback
             public_ipv4 = node.public_ipv4
             is_numbered = local.peering == "numbered"
-            neighbor    = local.peering == "numbered" ? module.plan.network.mesh_ipv6_gateway : var.mesh_interface
+            neighbor    = local.peering == "numbered" ? module.plan.network.mesh_ipv6_gateway : coalesce(local.cluster.mesh_interface, "enp6s19")
             gateway     = module.plan.bgp.gateway
           })
         },

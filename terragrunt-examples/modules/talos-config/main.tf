@@ -1,32 +1,32 @@
 module "plan" {
   source        = "../address-plan"
-  cluster_id    = var.cluster_id
-  cluster_name  = var.cluster_name
-  controlplanes = var.controlplanes
-  workers       = var.workers
-  proxmox_nodes = var.proxmox_nodes
-  gua_prefix    = var.gua_prefix
-  ipv6          = var.network.ipv6
+  cluster_id    = local.cluster.cluster_id
+  cluster_name  = local.cluster.cluster_name
+  controlplanes = local.cluster.controlplanes
+  workers       = local.cluster.workers
+  proxmox_nodes = local.cluster.proxmox_nodes
+  gua_prefix    = local.cluster.gua_prefix
+  ipv6          = local.network.ipv6
 }
 
 module "overrides" {
   source               = "../artifact-overrides"
-  overrides            = var.artifact_overrides
-  shared_talos_version = var.shared_talos_version
+  overrides            = local.cluster.artifact_overrides
+  shared_talos_version = local.cluster.shared_talos_version
 }
 
 module "no_mocks" {
   source = "../no-mocks"
-  values = [var.installer_image, var.talos_image_id]
+  values = [local.cluster.installer_image, local.cluster.talos_image_id]
 }
 
 locals {
   # Versions are accepted with or without the v prefix and normalized here.
-  talos_version      = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(var.talos_version, "v")}"), module.overrides.tagged_talos_version)
-  kubernetes_version = try(trimprefix(var.kubernetes_version, "v"), null)
+  talos_version      = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(local.cluster.talos_version, "v")}"), module.overrides.tagged_talos_version)
+  kubernetes_version = try(trimprefix(local.cluster.kubernetes_version, "v"), null)
 
   # Lists of both address families start with IPv6, which an IPv4-only cluster skips.
-  first_family = var.network.ipv6 ? 0 : 1
+  first_family = local.network.ipv6 ? 0 : 1
 
   # With BGP, the static routes are a fallback. FRR reads the high byte of a metric as the administrative distance, so 200
   # ranks below BGP routes (20). Any metric below 2^24 would have distance 0 and always win.
@@ -43,7 +43,7 @@ locals {
       {
         deviceSelector = { hardwareAddr = node.public_mac }
         dhcp           = false
-        mtu            = var.network.public_mtu
+        mtu            = local.network.public_mtu
         addresses      = concat(slice(["${node.public_ipv6}/64", "${node.public_ipv4}/24"], local.first_family, 2), [for address in node.global_ipv6[*] : "${address}/64"])
         routes         = local.default_routes
       },
@@ -53,7 +53,7 @@ locals {
 
   mesh_interface = {
     for name, node in module.plan.nodes : name => merge(
-      { deviceSelector = { hardwareAddr = node.mesh_mac }, dhcp = false, mtu = var.network.mesh_mtu },
+      { deviceSelector = { hardwareAddr = node.mesh_mac }, dhcp = false, mtu = local.network.mesh_mtu },
       local.peering == "numbered" ? { addresses = ["${node.mesh_ipv6}/64"] } : {},
     )
   }
@@ -61,13 +61,13 @@ locals {
   machine = {
     for name, node in module.plan.nodes : name => {
       machine = {
-        install = { image = var.installer_image, disk = var.install_disk, wipe = false }
+        install = { image = local.cluster.installer_image, disk = coalesce(local.cluster.install_disk, "/dev/sda"), wipe = false }
         network = {
-          nameservers = var.nameservers != null ? var.nameservers : slice(["2606:4700:4700::1111", "1.1.1.1"], local.first_family, 2)
+          nameservers = local.cluster.nameservers != null ? local.cluster.nameservers : slice(["2606:4700:4700::1111", "1.1.1.1"], local.first_family, 2)
           interfaces = concat(
             [local.public_interface[name]],
-            [for use_sdn in [var.network.use_sdn] : local.mesh_interface[name] if use_sdn],
-            [for ipv6 in [var.network.ipv6] : { interface = "lo", addresses = ["${node.loopback}/128"] } if ipv6],
+            [for use_sdn in [local.network.use_sdn] : local.mesh_interface[name] if use_sdn],
+            [for ipv6 in [local.network.ipv6] : { interface = "lo", addresses = ["${node.loopback}/128"] } if ipv6],
           )
         }
         kubelet = { nodeIP = { validSubnets = local.node_networks } }
@@ -75,7 +75,7 @@ locals {
     }
   }
 
-  cluster = {
+  kubernetes = {
     cluster = {
       network = {
         # Cilium is installed once the Kubernetes API is available.
@@ -103,8 +103,8 @@ resource "talos_machine_secrets" "this" { # In live, only TALOS_PROTECTED=false 
     ignore_changes = [talos_version]
 
     precondition {
-      condition     = var.installer_talos_version == null || trimprefix(coalesce(var.installer_talos_version, "-"), "v") == trimprefix(coalesce(local.talos_version, "-"), "v")
-      error_message = "The machines boot Talos ${coalesce(local.talos_version, "?")}, but the shared installer would install ${coalesce(var.installer_talos_version, "?")}. Apply both artifacts/images and artifacts/registry, or override both images."
+      condition     = local.cluster.installer_talos_version == null || trimprefix(coalesce(local.cluster.installer_talos_version, "-"), "v") == trimprefix(coalesce(local.talos_version, "-"), "v")
+      error_message = "The machines boot Talos ${coalesce(local.talos_version, "?")}, but the shared installer would install ${coalesce(local.cluster.installer_talos_version, "?")}. Apply both artifacts/images and artifacts/registry, or override both images."
     }
   }
 
@@ -113,12 +113,12 @@ resource "talos_machine_secrets" "this" { # In live, only TALOS_PROTECTED=false 
 
 check "pinned_installer" {
   assert {
-    condition     = !module.overrides.has_own_installer || lookup(var.artifact_overrides, "kubernetes_version", null) != null
+    condition     = !module.overrides.has_own_installer || lookup(local.cluster.artifact_overrides, "kubernetes_version", null) != null
     error_message = "installer_image pins Talos, but Kubernetes stays unpinned, and follows the shared version: now ${coalesce(local.kubernetes_version, "?")}. To pin it, set kubernetes_version in artifact_overrides."
   }
   assert {
-    condition     = try(split(".", var.boot_talos_version)[1] == split(".", local.talos_version)[1], true)
-    error_message = "New VMs boot an image of Talos ${coalesce(var.boot_talos_version, "?")} to install ${coalesce(local.talos_version, "?")}, which is another minor version. An older image may reject the configuration. Before you create a VM, set iso_file_id in artifact_overrides to a matching image."
+    condition     = try(split(".", local.cluster.boot_talos_version)[1] == split(".", local.talos_version)[1], true)
+    error_message = "New VMs boot an image of Talos ${coalesce(local.cluster.boot_talos_version, "?")} to install ${coalesce(local.talos_version, "?")}, which is another minor version. An older image may reject the configuration. Before you create a VM, set iso_file_id in artifact_overrides to a matching image."
   }
 }
 
@@ -139,7 +139,7 @@ locals {
 }
 
 data "talos_machine_configuration" "unpatched" {
-  cluster_name       = var.cluster_name
+  cluster_name       = local.cluster.cluster_name
   cluster_endpoint   = module.plan.endpoint
   machine_type       = "worker"
   machine_secrets    = talos_machine_secrets.this.machine_secrets
@@ -153,6 +153,10 @@ data "talos_machine_configuration" "unpatched" {
     precondition {
       condition     = local.address_refusal == null
       error_message = coalesce(local.address_refusal, "-")
+    }
+    precondition {
+      condition     = length(local.unknown_nodes) == 0
+      error_message = "There are patches for unknown nodes: ${join(", ", local.unknown_nodes)}. The cluster's nodes are ${join(", ", keys(module.plan.nodes))}."
     }
     precondition {
       condition     = length(local.rejected_by_workers) == 0
@@ -170,7 +174,7 @@ module "hostname" {
 data "talos_machine_configuration" "node" {
   for_each = module.plan.nodes
 
-  cluster_name       = var.cluster_name
+  cluster_name       = local.cluster.cluster_name
   cluster_endpoint   = module.plan.endpoint
   machine_type       = each.value.role
   machine_secrets    = talos_machine_secrets.this.machine_secrets
@@ -181,12 +185,12 @@ data "talos_machine_configuration" "node" {
 
   # A patch can hold a registry's password, and a plan would print it once for each node.
   config_patches = sensitive(concat(
-    [yamlencode(local.machine[each.key]), module.hostname.patches[each.key], yamlencode(local.cluster)],
+    [yamlencode(local.machine[each.key]), module.hostname.patches[each.key], yamlencode(local.kubernetes)],
     [for role in [each.value.role] : yamlencode(local.control_plane) if role == "controlplane"],
     [for has_bgp in [local.has_bgp] : yamlencode(local.frr[each.key]) if has_bgp],
-    var.config_patches,
-    each.value.role == "controlplane" ? var.controlplane_patches : var.worker_patches,
-    lookup(var.node_patches, each.key, []),
+    local.config_patches,
+    each.value.role == "controlplane" ? local.controlplane_patches : local.worker_patches,
+    lookup(local.node_patches, each.key, []),
   ))
 
   # A patch can change the addresses, too.
@@ -204,7 +208,7 @@ data "talos_machine_configuration" "node" {
 }
 
 data "talos_client_configuration" "this" {
-  cluster_name         = var.cluster_name
+  cluster_name         = local.cluster.cluster_name
   client_configuration = talos_machine_secrets.this.client_configuration
   endpoints            = [for node in module.plan.nodes : node.address if node.role == "controlplane"]
   nodes                = [for node in module.plan.nodes : node.address]

@@ -28,7 +28,7 @@ output "endpoint" {
 
 output "installer_image" {
   description = "Image that installs and upgrades Talos."
-  value       = var.installer_image
+  value       = local.cluster.installer_image
 }
 
 output "talos_version" {
@@ -44,7 +44,7 @@ output "kubernetes_version" {
 output "upgrade_commands" {
   description = "Commands that upgrade the nodes one at a time, for a cluster without rolling_upgrades. Run them before you apply these configurations."
   value = concat(
-    [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.address} --image ${var.installer_image}"],
+    [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.address} --image ${local.cluster.installer_image}"],
     ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.address if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],
   )
 }
@@ -57,7 +57,7 @@ output "bgp_gateway" {
 
     # FRR sends router advertisements on the VNet. Nodes must get neither a route nor an address from them.
     frr_conf = templatefile("${path.module}/gateway.conf.tftpl", merge(var.bgp_gateway, {
-      group     = "talos${var.cluster_id}"
+      group     = "talos${local.cluster.cluster_id}"
       vnet      = module.plan.network.vnet
       mesh      = module.plan.network.mesh_ipv6
       loopbacks = module.plan.network.loopbacks

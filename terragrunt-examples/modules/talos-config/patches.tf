@@ -1,10 +1,12 @@
 # Checks of the user's patches, which Talos would make only once some nodes have been changed.
 
 locals {
+  unknown_nodes = setsubtract(keys(local.node_patches), keys(module.plan.nodes))
+
   workers = [for name, node in module.plan.nodes : name if node.role == "worker"]
   worker_documents = [
     for text in flatten([
-      for patch in distinct(flatten([for name in local.workers : [var.config_patches, var.worker_patches, lookup(var.node_patches, name, [])]])) :
+      for patch in distinct(flatten([for name in local.workers : [local.config_patches, local.worker_patches, lookup(local.node_patches, name, [])]])) :
       split("\n---\n", "\n${patch}")
     ]) : try(yamldecode(text), {})
   ]

@@ -1,36 +1,42 @@
 variable "cluster_id" {
-  description = "Cluster ID, from which all addresses are derived."
+  description = "Cluster ID, from which all addresses are derived. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "cluster_name" {
-  description = "Name of the cluster."
+  description = "Name of the cluster. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "controlplanes" {
-  description = "Number of control plane nodes."
+  description = "Number of control plane nodes. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "workers" {
-  description = "Number of worker nodes."
+  description = "Number of worker nodes. Required without settings."
   type        = number
+  default     = null
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes that run the VMs."
+  description = "Proxmox nodes that run the VMs. Required without settings."
   type        = list(string)
+  default     = null
 }
 
 variable "network" {
-  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it."
+  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it. Required without settings."
   type = object({
     public_mtu = number
     use_sdn    = bool
     mesh_mtu   = optional(number)
     ipv6       = optional(bool, true)
   })
+  default = null
 }
 
 variable "gua_prefix" {
@@ -46,14 +52,15 @@ variable "nameservers" {
 }
 
 variable "install_disk" {
-  description = "Disk that Talos is installed on."
+  description = "Disk that Talos is installed on. Default: /dev/sda."
   type        = string
-  default     = "/dev/sda"
+  default     = null
 }
 
 variable "installer_image" {
-  description = "Talos installer image. Required, because the Talos provider would otherwise install its own default version regardless of talos_version."
+  description = "Talos installer image. Required, because the Talos provider would otherwise install its own default version regardless of talos_version. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "installer_talos_version" {
@@ -75,14 +82,15 @@ variable "boot_talos_version" {
 }
 
 variable "talos_version" {
-  description = "Talos version. The tag of an installer_image in artifact_overrides takes precedence, unless they also set talos_version."
+  description = "Talos version. The tag of an installer_image in artifact_overrides takes precedence, unless they also set talos_version. Required without settings."
   type        = string
+  default     = null
 }
 
 variable "kubernetes_version" {
-  description = "Kubernetes version."
+  description = "Kubernetes version. Required without settings."
   type        = string
-  nullable    = false
+  default     = null
 }
 
 variable "artifact_overrides" {
@@ -102,7 +110,7 @@ variable "frr" {
   type        = bool
   default     = false
   validation {
-    condition     = !var.frr || var.network.ipv6
+    condition     = !var.frr || local.network.ipv6
     error_message = "frr is true, but the cluster uses only IPv4. BGP peers over IPv6 link-local addresses and advertises IPv6 loopbacks. Set frr = false."
   }
 }
@@ -134,9 +142,9 @@ variable "previous_outputs" {
 }
 
 variable "mesh_interface" {
-  description = "Name of the mesh interface in Talos, used by unnumbered BGP. If a node has no such interface, the extension selects the one with the mesh network's MAC address."
+  description = "Name of the mesh interface in Talos, used by unnumbered BGP. If a node has no such interface, the extension selects the one with the mesh network's MAC address. Default: enp6s19."
   type        = string
-  default     = "enp6s19"
+  default     = null
 }
 
 variable "config_patches" {
@@ -164,8 +172,4 @@ variable "node_patches" {
   type        = map(list(string))
   default     = {}
   nullable    = false
-  validation {
-    condition     = length(setsubtract(keys(var.node_patches), keys(module.plan.nodes))) == 0
-    error_message = "There are patches for unknown nodes: ${join(", ", setsubtract(keys(var.node_patches), keys(module.plan.nodes)))}. The cluster's nodes are ${join(", ", keys(module.plan.nodes))}."
-  }
 }

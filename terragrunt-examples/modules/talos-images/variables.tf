@@ -81,7 +81,7 @@ variable "builder" {
   default = null
   validation {
     condition     = var.mode != "imager" || try(var.builder.host, "") != ""
-    error_message = "Imager mode requires builder. Set TALOS_BUILD_HOST to a host with Docker or Podman."
+    error_message = "Imager mode requires builder. Set build_host in common/install-schematic.hcl to a host with Docker or Podman."
   }
 }
 

@@ -58,7 +58,7 @@ fn a_ca_with_its_own_bucket_inherits_nothing_of_the_shared_one() -> Outcome {
     for (s3, expected) in
         [(r#"{ bucket = "own" }"#, json!({"bucket": "own"})), ("null", Json::Null)]
     {
-        let content = format!("locals {{\nbackup = {{ s3 = {s3} }}\n}}\n");
+        let content = format!("locals {{\nbackup = {{ s3 = {s3}, directory = \"/srv\" }}\n}}\n");
         fs::write(tree.live("etcd/ca/ca.hcl"), content)?;
         assert_eq!(inputs(&tree, "etcd/ca")?["backup"]["s3"], expected);
     }

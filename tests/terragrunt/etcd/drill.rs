@@ -1,9 +1,7 @@
 //! The units of the README's recovery drill. `soak::recovery` runs it on hosts.
 
-use std::fs;
-
 use serde_json::{Value as Json, json};
-use tests::{Outcome, page::code};
+use tests::Outcome;
 
 use crate::{
     etcd::{README, with_shared_keys},
@@ -15,12 +13,7 @@ pub(super) const HEADING: &str = "## Run a recovery drill";
 
 /// Follows the first step. `adapt` gets the content of each file.
 pub(super) fn add_units(tree: &Tree, adapt: impl Fn(&str) -> String) -> Outcome {
-    tree.shell("etcd", &format!("set -e\n{}", code(README, HEADING, "shell")?[0]))?.expect_ok();
-    for content in code(README, HEADING, "hcl")? {
-        let file = content.lines().next().and_then(|line| line.strip_prefix("# "));
-        fs::write(tree.live("etcd").join(file.ok_or("a file name")?), adapt(&content))?;
-    }
-    Ok(())
+    super::add_units(tree, README, HEADING, adapt)
 }
 
 #[test]
@@ -28,10 +21,9 @@ fn a_drill_gets_no_key_url_host_or_ca_of_production() -> Outcome {
     let mut tree = with_shared_keys()?;
     tree.edit(
         "common/etcd.hcl",
-        "    point_in_time_recovery",
-        "ping = {}\npoint_in_time_recovery",
+        "locals {\n",
+        "locals {\napi_servers = local.nodes\nbackup = { ping = {} }\n",
     )?;
-    tree.edit("common/etcd.hcl", "locals {\n", "locals {\napi_servers = local.nodes\n")?;
     // It would declare the nodes of the original lost.
     tree.set("ETCD_RESTORE_LOST", "true");
     let production = inputs(&tree, "etcd/k8s")?;
@@ -51,7 +43,10 @@ fn a_drill_gets_no_key_url_host_or_ca_of_production() -> Outcome {
         assert_eq!(*absent, Json::Null, "{drill} {ca}");
     }
     let both = format!("{drill} {ca}");
-    assert!(!both.contains("shared-") && !both.contains("127.0.0.1"), "{both}");
+    assert!(
+        !both.contains("shared-") && !both.contains("127.0.0.1") && !both.contains("10.0.1."),
+        "{both}"
+    );
     assert_eq!(inputs(&tree, "etcd/k8s")?, production);
     Ok(())
 }

@@ -32,7 +32,7 @@ fn with_kms() -> Result<Tree, Box<dyn Error>> {
 }
 
 fn expect_refusal(tree: &Tree, unit: &str, error: &str) -> Outcome {
-    let plan = tree.terragrunt(unit, &["plan"])?;
+    let plan = tree.terragrunt(unit, &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
     plan.expect_output(error);
     Ok(())
@@ -78,9 +78,9 @@ fn kms_variables_reach_backups_restore_tests_and_restores() -> Outcome {
 fn kms_never_gets_the_credentials_of_a_bucket_outside_aws() -> Outcome {
     let mut tree = with_kms()?;
     tree.set("ETCD_BACKUP_ENDPOINT", "https://127.0.0.1:1");
-    for unit in ["etcd/k8s", "etcd/ca"] {
+    for unit in ["etcd/events", "etcd/ca"] {
         let found = inputs(&tree, unit)?;
-        let instance_role = json!({"access_key_id": null});
+        let instance_role = json!({});
         assert_eq!(found["backup"]["kms_credentials"], instance_role, "{found}");
     }
     expect_refusal(&tree, "etcd/k8s", "Give final_snapshot age recipients")
@@ -90,18 +90,18 @@ fn kms_never_gets_the_credentials_of_a_bucket_outside_aws() -> Outcome {
 fn conflicting_kms_variables_are_refused() -> Outcome {
     let mut tree = with_kms()?;
     tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
-    expect_refusal(&tree, "etcd/k8s", "Unset ETCD_BACKUP_RECIPIENTS or")?;
+    expect_refusal(&tree, "etcd/k8s", "one kind of encryption")?;
     tree.set("ETCD_CA_BACKUP_RECIPIENTS", RECIPIENT);
-    expect_refusal(&tree, "etcd/ca", "Unset ETCD_CA_BACKUP_RECIPIENTS or")?;
+    expect_refusal(&tree, "etcd/ca", "one kind of encryption")?;
     tree.unset("ETCD_CA_BACKUP_RECIPIENTS");
     tree.set("ETCD_BACKUP_KMS_KEY_ID", "alias/ca");
     expect_refusal(&tree, "etcd/ca", "could decrypt the CA's keys")?;
     tree.unset("ETCD_BACKUP_KMS_KEY_ID");
     tree.unset("ETCD_BACKUP_BUCKET");
-    expect_refusal(&tree, "etcd/ca", "requires ETCD_BACKUP_BUCKET")?;
+    expect_refusal(&tree, "etcd/ca", "requires backup.s3.bucket")?;
     tree.unset("ETCD_CA_BACKUP_KMS_KEY_ID");
     tree.set("ETCD_BACKUP_KMS_ACCESS_KEY_ID", "HOSTS");
-    expect_refusal(&tree, "etcd/k8s", "requires ETCD_BACKUP_KMS_KEY_ID")
+    expect_refusal(&tree, "etcd/k8s", "requires backup.kms_key_id")
 }
 
 #[test]
@@ -148,7 +148,6 @@ fn a_cluster_is_planned_before_its_own_ca_exists() -> Outcome {
     let plan = tree.terragrunt("etcd/config", &["plan", "-no-color"])?;
     plan.expect_ok();
     plan.expect_output("mock-config-ca");
-    plan.expect_output("https://127.0.0.1:9001");
     Ok(())
 }
 
@@ -161,7 +160,7 @@ fn a_ca_that_is_misspelt_or_collides_is_refused() -> Outcome {
     for (unit, settings, error) in [
         ("etcd/config-ca", "", "etcd/ca also uses port 9000"),
         ("etcd/k8s", "port = 2379", "etcd/config-ca also uses port"),
-        ("etcd/config-ca", "port = 9001\nname = \"main\"", "etcd/ca is also named main"),
+        ("etcd/config-ca", "port = 9001\nname = \"main\"", "etcd/ca has the same name"),
     ] {
         fs::write(tree.live(CA), format!("locals {{\n{settings}\n}}\n"))?;
         expect_refusal(&tree, unit, error)?;

@@ -53,6 +53,7 @@ modules! {
     proxmox_firewall: "proxmox-firewall",
     proxmox_sdn: "proxmox-sdn",
     proxmox_vnets: "proxmox-vnets",
+    settings: "settings",
     talos_bootstrap: "talos-bootstrap",
     talos_compute: "talos-compute",
     talos_config: "talos-config",

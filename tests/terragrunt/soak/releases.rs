@@ -1,9 +1,16 @@
 //! The tree of each earlier release works unchanged with the current modules and provider.
 
+use std::fs;
+
 use lab::repository;
+use serde_json::json;
 use tests::Outcome;
 
-use crate::tree::{Tree, replace};
+use crate::{
+    etcd::with_shared_keys,
+    tree::{Tree, replace},
+    values::inputs,
+};
 
 fn upgrade_modules(tree: &Tree) -> Outcome {
     let current = repository::root().join("terragrunt-examples/modules");
@@ -55,5 +62,86 @@ fn the_networks_firewall_and_machine_configurations_of_0_3_0_do_not_change() -> 
     assert_eq!(plan.code, 0, "{plan}");
     apply()?.expect_ok();
     assert!(outputs()?["machine_configurations"] == before);
+    Ok(())
+}
+
+#[test]
+fn the_environment_of_0_5_0_gives_the_same_variables_also_with_its_shared_file() -> Outcome {
+    let with_kms = [
+        ("ETCD_BACKUP_RECIPIENTS", ""),
+        ("ETCD_CA_BACKUP_RECIPIENTS", ""),
+        ("ETCD_BACKUP_KMS_KEY_ID", "alias/data"),
+        ("ETCD_CA_BACKUP_KMS_KEY_ID", "alias/ca"),
+        ("ETCD_BACKUP_ENDPOINT", "https://127.0.0.1:1"),
+        ("ETCD_BACKUP_KMS_ENDPOINT", "https://127.0.0.1:2"),
+        ("ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID", "test"),
+    ];
+    let with_clients = [
+        ("ETCD_HOSTS", "127.0.0.1,127.0.0.2,127.0.0.3"),
+        ("ETCD_CA_ACTIVE_NODE", "2"),
+        ("ETCD_API_SERVERS", "127.0.0.4"),
+        ("ETCD_PATRONI_HOSTS", "127.0.0.5"),
+    ];
+    let without_bucket = ["ETCD_BACKUP_BUCKET", "ETCD_CA_BACKUP_RECIPIENTS", "ETCD_RESTORE_TEST"]
+        .map(|name| (name, ""));
+    for variables in [&with_kms[..], &with_clients, &without_bucket] {
+        let mut tree = with_shared_keys()?;
+        for (name, value) in variables {
+            tree.set(name, value);
+        }
+        let all = || {
+            let units = ["etcd/ca", "etcd/k8s", "etcd/events", "etcd/config"];
+            let with_defaults = units.map(|unit| {
+                inputs(&tree, unit).map(|mut found| {
+                    let defaults = [
+                        ("deletion_protection", json!(true)),
+                        ("delete_data", json!(false)),
+                        ("forget_unreachable", json!(false)),
+                        ("api_servers", json!({})),
+                        ("client_certificates", json!({})),
+                    ];
+                    for (name, default) in defaults {
+                        found[name] = found.get(name).cloned().unwrap_or(default);
+                    }
+                    found
+                })
+            });
+            with_defaults.into_iter().collect::<Result<Vec<_>, _>>()
+        };
+        tree.switch_to(Some("0.5.0"))?;
+        let (expected, shared) = (all()?, fs::read(tree.live("common/etcd.hcl"))?);
+        tree.switch_to(None)?;
+        assert_eq!(all()?, expected);
+        fs::write(tree.live("common/etcd.hcl"), shared)?;
+        assert_eq!(all()?, expected);
+    }
+    Ok(())
+}
+
+#[test]
+fn the_current_tree_changes_no_network_vm_or_machine_configuration_of_0_5_0() -> Outcome {
+    const CLUSTER: &str = "clusters/cluster-101";
+    let mut tree = Tree::of_release("0.5.0")?;
+    let _proxmox = tree.start_proxmox()?;
+    tree.pretend_artifacts()?;
+    let [compute, config, file] =
+        ["compute", "config", "cluster.hcl"].map(|name| format!("{CLUSTER}/{name}"));
+    let settings = "firewall = true\nconfig_patches = [yamlencode({ machine = { certSANs = \
+                    [\"a.test\"] } })]\n#";
+    let planned_vms = || {
+        tree.edit(&file, "# rolling_upgrades", settings)?;
+        tree.terragrunt(&compute, &["plan", "-out=saved"])?.expect_ok();
+        tree.json(&compute, &["show", "-json", "saved"]).map(|plan| plan["planned_values"].clone())
+    };
+    let before = planned_vms()?;
+    tree.all("common", &["apply", "-no-color"])?.expect_ok();
+    tree.terragrunt(&config, &["apply", "-auto-approve"])?.expect_ok();
+
+    tree.switch_to(None)?;
+    assert!(before.is_object());
+    assert_eq!(planned_vms()?, before);
+    for directory in ["common", &config] {
+        tree.all(directory, &["plan", "-no-color", "-detailed-exitcode"])?.expect_ok();
+    }
     Ok(())
 }

@@ -31,8 +31,8 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
     cluster.site().stop(WORKER)?;
     let night = nightly()?;
     assert_eq!(night.code, 2, "{night}");
-    night.expect_output(": lunacp03 runs Talos v1.11.5, not v1.11.6. See: (cd");
-    night.expect_output(": lunawk01 is unreachable, or not configured. See: (cd");
+    night.expect_output("- lunacp03 runs Talos v1.11.5, not v1.11.6");
+    night.expect_output("- lunawk01 is unreachable, or not configured");
     cluster.site().start(WORKER)?;
 
     add(tree, "rolling_upgrades = true")?;

@@ -4,9 +4,9 @@ include "root" {
 }
 
 locals {
-  live      = dirname(find_in_parent_folders("root.hcl"))
-  versions  = read_terragrunt_config("${local.live}/common/versions.hcl").locals
-  schematic = read_terragrunt_config("${local.live}/common/install-schematic.hcl").locals
+  overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
+  versions  = read_terragrunt_config("../../common/versions.hcl").locals
+  schematic = merge(read_terragrunt_config("../../common/install-schematic.hcl").locals, local.overrides["install-schematic"])
 }
 
 exclude {
@@ -15,12 +15,12 @@ exclude {
 }
 
 terraform {
-  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-extension")
+  source = format(read_terragrunt_config("../../common/units/source.hcl").locals.pattern, "talos-extension")
 }
 
 inputs = {
   repository        = local.schematic.extension_repository
   extension_version = local.schematic.extension_version
   architecture      = local.versions.talos_architecture
-  engine            = get_env("TG_CONTAINER_ENGINE", "docker")
+  engine            = lookup(local.schematic, "container_engine", "docker")
 }

@@ -4,10 +4,10 @@ include "root" {
 }
 
 locals {
-  live      = dirname(find_in_parent_folders("root.hcl"))
-  versions  = read_terragrunt_config("${local.live}/common/versions.hcl").locals
-  schematic = read_terragrunt_config("${local.live}/common/install-schematic.hcl").locals
-  ssh       = read_terragrunt_config("${local.live}/common/ssh.hcl").locals
+  overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
+  versions  = read_terragrunt_config("../../common/versions.hcl").locals
+  schematic = merge(read_terragrunt_config("../../common/install-schematic.hcl").locals, local.overrides["install-schematic"])
+  ssh       = merge(read_terragrunt_config("../../common/ssh.hcl").locals, local.overrides["ssh"])
   is_imager = local.schematic.mode == "imager"
 
   # install_system_extensions may contain image references, in which case one list serves both modes.
@@ -15,7 +15,7 @@ locals {
 }
 
 terraform {
-  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-images")
+  source = format(read_terragrunt_config("../../common/units/source.hcl").locals.pattern, "talos-images")
 }
 
 generate "provider" {

@@ -4,13 +4,13 @@ include "root" {
 }
 
 locals {
-  live     = dirname(find_in_parent_folders("root.hcl"))
-  versions = read_terragrunt_config("${local.live}/common/versions.hcl").locals
-  proxmox  = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
+  overrides = read_terragrunt_config("../../common/environment.hcl").locals.overrides
+  versions  = read_terragrunt_config("../../common/versions.hcl").locals
+  proxmox   = merge(read_terragrunt_config("../../common/proxmox.hcl").locals, local.overrides["proxmox"])
 }
 
 terraform {
-  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-registry")
+  source = format(read_terragrunt_config("../../common/units/source.hcl").locals.pattern, "talos-registry")
 }
 
 generate "provider" {

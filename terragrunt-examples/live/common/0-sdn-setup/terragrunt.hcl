@@ -3,10 +3,13 @@ include "root" {
   path = find_in_parent_folders("root.hcl")
 }
 
+include "talos" {
+  path = find_in_parent_folders("common/units/talos.hcl")
+}
+
 locals {
-  live     = dirname(find_in_parent_folders("root.hcl"))
-  proxmox  = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
-  clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+  index   = read_terragrunt_config("../units/cluster-index.hcl").locals
+  proxmox = local.index.proxmox
 }
 
 exclude {
@@ -15,25 +18,13 @@ exclude {
 }
 
 terraform {
-  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "proxmox-vnets")
-
-  before_hook "refusal" {
-    commands = ["plan", "apply"]
-    execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.clusters.refusal]
-    if       = local.clusters.refusal != ""
-  }
-
-  before_hook "protected" {
-    commands = ["plan", "apply", "destroy"]
-    execute  = local.clusters.protect
-    if       = local.clusters.refuses_destroy
-  }
+  source = format(read_terragrunt_config("../units/source.hcl").locals.pattern, "proxmox-vnets")
 
   before_hook "vnets" {
     commands = ["plan", "apply"]
     execute = concat(
-      ["sh", "${local.live}/common/units/keep-clusters.sh", "proxmox_sdn_vnet.cluster", "VNet"],
-      [for id in local.clusters.ids : tostring(id)],
+      ["sh", "../settings/scripts/keep-clusters.sh", "proxmox_sdn_vnet.cluster", "VNet"],
+      [for id in local.index.ids : tostring(id)],
     )
   }
 }
@@ -41,11 +32,11 @@ terraform {
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
-  contents  = local.proxmox.provider
+  contents  = local.index.provider
 }
 
 inputs = {
-  cluster_ids = local.clusters.ids
+  cluster_ids = local.index.ids
   controller  = local.proxmox.evpn_controller
   mtu         = 8930
 }

@@ -1,53 +1,28 @@
 # Bootstraps Kubernetes on a cluster's VMs.
 
 locals {
-  live     = dirname(find_in_parent_folders("root.hcl"))
-  versions = read_terragrunt_config("${local.live}/common/versions.hcl").locals
-  clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+  common  = find_in_parent_folders("common")
+  index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
+  cluster = merge(local.index.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
 
-  # The index tolerates a file that cannot be read, so read it here to show the error.
-  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
-  name    = basename(dirname(find_in_parent_folders("cluster.hcl")))
-  cluster = merge(local.clusters.defaults, try(local.clusters.clusters[local.name], local.own))
-  refusal = lookup(local.clusters.refusal_of, local.name, "")
-
-  variables_file = "nodes.auto.tfvars.json"
+  health_checks    = try(coalesce(tobool(local.cluster.health_checks)), true)
+  rolling_upgrades = try(coalesce(tobool(local.cluster.rolling_upgrades)), false)
+  variables_file   = "nodes.auto.tfvars.json"
 
   # Only a plan or an apply contacts the nodes.
-  contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.clusters.destroys
-  depth          = !local.contacts_nodes ? "state" : try(local.cluster.rolling_upgrades ? "changes" : local.cluster.health_checks ? "health" : "state", "state")
+  contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.index.destroys
+  depth          = !local.contacts_nodes ? "state" : local.rolling_upgrades ? "changes" : local.health_checks ? "health" : "state"
 
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
-  mock_nodes = merge(
-    { for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1) => { role = "controlplane", address = "mock-address" } },
-    { for i in range(local.cluster.workers) : format("%swk%02d", local.cluster.cluster_name, i + 1) => { role = "worker", address = "mock-address" } },
+  mock_roles = merge(
+    { for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1) => "controlplane" },
+    { for i in range(local.cluster.workers) : format("%swk%02d", local.cluster.cluster_name, i + 1) => "worker" },
   )
+  mock_nodes = { for name, role in local.mock_roles : name => { role = role, address = "mock-address" } }
 }
 
 terraform {
-  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-bootstrap")
-
-  before_hook "protected" {
-    commands = ["plan", "apply", "destroy"]
-    execute  = concat(local.clusters.protect, [local.cluster.cluster_name])
-    if       = local.clusters.refuses_destroy
-  }
-
-  before_hook "shared_names" {
-    commands = ["plan", "apply"]
-    execute  = local.clusters.check_shared_names
-  }
-
-  before_hook "refusal" {
-    commands = ["plan", "apply"]
-    execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.refusal]
-    if       = local.refusal != ""
-  }
-
-  before_hook "private_variables" {
-    commands = local.clusters.private.commands
-    execute  = local.clusters.private.execute
-  }
+  source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-bootstrap")
 
   before_hook "observe" {
     commands = get_terraform_commands_that_need_vars()
@@ -72,7 +47,7 @@ dependency "config" {
 
   mock_outputs = {
     nodes                  = local.mock_nodes
-    talos_version          = local.versions.talos_version
+    talos_version          = local.index.versions.talos_version
     machine_configurations = { for name, node in local.mock_nodes : name => "version: v1alpha1\nmachine:\n  type: ${node.role}\ncluster: {}\n" }
     client_configuration   = { ca_certificate = "mock-ca", client_certificate = "mock-certificate", client_key = "mock-key" }
   }
@@ -89,11 +64,10 @@ dependency "compute" {
 
 inputs = {
   cluster_name     = local.cluster.cluster_name
-  cilium_version   = local.versions.cilium_version
-  ipv6             = try(local.cluster.network.ipv6, true)
+  cilium_version   = local.index.versions.cilium_version
   machine_ids      = dependency.compute.outputs.machine_ids
   talos_version    = dependency.config.outputs.talos_version
-  health_checks    = local.cluster.health_checks
-  rolling_upgrades = local.cluster.rolling_upgrades
+  health_checks    = local.health_checks
+  rolling_upgrades = local.rolling_upgrades
   variables_file   = local.variables_file
 }

@@ -12,22 +12,18 @@ locals {
   # Patroni uses the HTTP gateway, which cannot pass on the identity of a certificate. It therefore gets a certificate without
   # a common name, and logs in with a password.
   http_gateway = true
-  client_certificates = get_env("ETCD_PATRONI_HOSTS", "") == "" ? {} : {
-    patroni = {
-      nodes       = { for i, address in split(",", get_env("ETCD_PATRONI_HOSTS", "")) : tostring(i + 1) => { host = address } }
-      common_name = ""
-      user        = "postgres"
-    }
-  }
+  # client_certificates = {
+  #   patroni = { nodes = { "1" = { host = "10.0.1.31" } }, common_name = "", user = "postgres" }
+  # }
 
   rbac = {
     role = {
       patroni  = { permission = [{ prefix = "/service/", access = "readwrite" }] }
       services = { permission = [{ prefix = "/config/", access = "read" }] }
     }
-    user = merge(
-      { services = { roles = ["services"] } },
-      get_env("ETCD_PATRONI_HOSTS", "") == "" ? {} : { patroni = { roles = ["patroni"], password_version = "1" } },
-    )
+    user = {
+      services = { roles = ["services"] }
+      # patroni = { roles = ["patroni"], password_version = "1" }
+    }
   }
 }

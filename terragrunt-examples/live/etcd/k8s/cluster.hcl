@@ -5,7 +5,5 @@ locals {
   peer_port    = 2380
 
   # Hosts that run no member need their own client certificate.
-  api_servers = {
-    for i, address in compact(split(",", get_env("ETCD_API_SERVERS", ""))) : tostring(i + 1) => { host = address }
-  }
+  # api_servers = { "1" = { host = "10.0.1.21" }, "2" = { host = "10.0.1.22" } }
 }

@@ -154,7 +154,7 @@ run "a_proxmox_node_without_the_image_is_refused" {
   variables {
     talos_image_file_ids = { pve01 = "resources:iso/talos.iso", pve02 = "resources:iso/talos.iso", pve03 = null }
   }
-  expect_failures = [var.talos_image_file_ids]
+  expect_failures = [proxmox_virtual_environment_vm.node]
 }
 
 run "an_override_of_a_node_that_is_not_there_is_refused" {

@@ -220,7 +220,7 @@ impl<'a> Scene<'a> {
         let from = sources.join("terragrunt-examples/modules");
         let copied = Command::new("cp")
             .arg("-r")
-            .args(["etcd-ca", "etcd-cluster", "no-mocks"].map(|name| from.join(name)))
+            .arg(from.join("."))
             .arg(self.user.home().join("modules"))
             .output()?;
         Run::from(copied).expect_ok();

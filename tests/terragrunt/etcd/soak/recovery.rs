@@ -54,9 +54,10 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
     let new = &site.hosts()[3..];
     new[2].root_text(&["useradd", "postgres"])?;
-    let steps = code(README, "## Disaster recovery", "shell")?.concat();
-    // What follows runs in the same shell, which has the new addresses.
-    let script = format!("{}../nightly.sh\n", with_hosts(&steps, new));
+    let addresses: Vec<_> = new.iter().map(|host| host.address().to_string()).collect();
+    tree.set("ETCD_HOSTS", &addresses.join(","));
+    tree.set("ETCD_PATRONI_HOSTS", &addresses[2]);
+    let script = code(README, "## Disaster recovery", "shell")?.concat() + "../nightly.sh\n";
     follow(&tree, &age, &script)?;
 
     assert_eq!(tree.json("etcd/ca", &root)?, original);
@@ -70,9 +71,6 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let denied = as_patroni(&new[2], "/config/key").expect_err("another role's key");
     assert!(denied.to_string().contains("permission denied"), "{denied}");
 
-    let addresses: Vec<_> = new.iter().map(|host| host.address().to_string()).collect();
-    tree.set("ETCD_HOSTS", &addresses.join(","));
-    tree.set("ETCD_PATRONI_HOSTS", &addresses[2]);
     let removal = code(README, "## Remove a cluster", "shell")?.concat();
     follow(&tree, &age, &removal)?;
     assert_eq!(backups(&bucket, "config", "-final.db.age")?.len(), 1);
@@ -182,12 +180,7 @@ fn add_patroni(tree: &mut Tree, host: &Host) -> Outcome {
 
 /// Replaces the addresses of the README with those of the lab.
 fn with_hosts(steps: &str, new: &[Host]) -> String {
-    let hosts = [
-        ("10.0.2.10", &new[0]),
-        ("10.0.2.11", &new[1]),
-        ("10.0.2.12", &new[2]),
-        ("10.0.2.31", &new[2]),
-    ];
+    let hosts = [("10.0.2.10", &new[0]), ("10.0.2.11", &new[1]), ("10.0.2.12", &new[2])];
     let mut steps = steps.to_owned();
     for (documented, host) in hosts {
         steps = steps.replace(documented, &host.address().to_string());

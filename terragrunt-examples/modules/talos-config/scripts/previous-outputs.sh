@@ -1,9 +1,5 @@
 # Passes the unit's current outputs to its module, as the variable previous_outputs.
 # Argument: read, or ignore to pass none.
-if ! grep -qs '^variable "previous_outputs"' ./*.tf; then
-  echo "The module talos-config is older than this tree, and could change the addresses of etcd. Nothing was changed. Update the modules, or ref in common/modules.hcl." >&2
-  exit 1
-fi
 file=previous.auto.tfvars.json
 umask 077
 rm -f $file

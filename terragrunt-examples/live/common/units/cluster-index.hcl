@@ -1,0 +1,44 @@
+# Finds the Talos clusters by their directories, so that a copied directory also gets its networks.
+locals {
+  overrides = read_terragrunt_config("../environment.hcl").locals.overrides
+  proxmox   = merge(read_terragrunt_config("../proxmox.hcl").locals, local.overrides.proxmox)
+  versions  = read_terragrunt_config("../versions.hcl").locals
+
+  # Earlier trees kept the shared values in `optional`.
+  shared_file = merge({}, read_terragrunt_config("../clusters.hcl").locals)
+  shared      = merge(lookup(local.shared_file, "optional", {}), local.shared_file)
+
+  # The identity of each cluster, or null if its file is invalid.
+  directory = "${get_terragrunt_dir()}/../../clusters"
+  clusters = {
+    for file in fileset(local.directory, "*/cluster.hcl") : dirname(file) => try({
+      for name, value in read_terragrunt_config("${local.directory}/${file}").locals :
+      name => value if contains(["cluster_name", "cluster_id", "network"], name)
+    }, null)
+  }
+
+  # Network 100 is for everything outside the clusters.
+  ids = concat([100], [for cluster in local.clusters : cluster.cluster_id if can(cluster.cluster_id)])
+
+  # What the units read before the module has checked the settings.
+  defaults = merge({ cluster_name = "", cluster_id = 0, controlplanes = 0, workers = 0, proxmox_nodes = [] }, local.shared)
+
+  is_protected = lookup(local.overrides.clusters, "deletion_protection", true)
+  arguments    = concat(get_terraform_cli_args(), [for end in ["", "_${get_terraform_command()}"] : get_env("TF_CLI_ARGS${end}", "")])
+  destroys     = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
+
+  registry_mock = {
+    talos_image_file_ids  = { for node in local.proxmox.nodes : node => "${local.proxmox.image_storage}:iso/mock-talos-image.iso" }
+    talos_image_file_name = "mock-talos-image.iso"
+    talos_image_id        = "mock-schematic-id"
+    talos_version         = local.versions.talos_version
+    kubernetes_version    = local.versions.kubernetes_version
+  }
+
+  provider = <<-EOF
+    provider "proxmox" {
+      endpoint = ${jsonencode(local.proxmox.endpoint)}
+      insecure = ${local.proxmox.insecure}
+    }
+  EOF
+}

@@ -1,0 +1,53 @@
+# The supported settings. A test compares them with the variables of the modules.
+locals {
+  names = {
+    cluster = [
+      "accept_losses", "admin_user", "api_servers", "auto_compaction_mode", "auto_compaction_retention", "backup", "backup_key",
+      "backup_schedule", "bin_dir", "ca_unit", "certificate_dir", "certificate_domain", "certificate_lifetime",
+      "certificate_revocation", "client_admission", "client_certificates", "client_port", "clients_moved", "config_dir", "converge",
+      "data_dir", "defragmentation_hour", "delete_data", "deletion_protection", "election_timeout_ms", "etcd_version",
+      "extra_options", "final_snapshot", "forget_unreachable", "heartbeat_interval_ms", "hosts", "http_gateway", "issuer",
+      "join_endpoints", "metrics_address", "metrics_port", "name", "nodes", "password_only_clients", "peer_port",
+      "plaintext_client_port", "protected", "quota_backend_bytes", "rbac", "read_only_user", "release_sha256", "renew_trigger",
+      "renewal_timers", "restart_trigger", "restore", "retire", "server_sans", "signed_certificates", "snapshot", "snapshot_count",
+      "take_over", "take_over_credentials", "timeouts", "trusted_roots", "user", "verify_client_name", "wal_dir",
+    ]
+    ca = [
+      "active_node", "backup", "backup_key", "certificate_domain", "default_lifetime", "delete_data", "deletion_protection",
+      "forget_unreachable", "hosts", "import_certificate", "import_certificate_file", "import_key_file", "instance", "max_lifetime",
+      "may_issue", "min_lifetime", "name", "nodes", "parent_root", "port", "protected", "provisioner_name", "read_only_user",
+      "restore", "signed_chain", "standbys_renew", "take_over_unit", "timeouts",
+    ]
+    secret = [
+      "backup_secrets", "import_key", "issuer_password", "rbac_passwords", "restore_identity", "restore_passphrase",
+      "restore_secrets", "snapshot_secrets",
+    ]
+
+    # Shared settings that a CA inherits too, and those that exist only in common/etcd.hcl.
+    both   = ["delete_data", "deletion_protection", "forget_unreachable", "read_only_user"]
+    shared = ["ca_active_node", "ca_backup", "ca_nodes", "download_mirror", "first", "restore_kms", "secrets_directory", "secrets_version"]
+  }
+
+  # These look like settings in common/etcd.hcl, so they may be helpers only for the setting that they suggest.
+  helpers = {
+    addresses     = "nodes", hosts = "nodes", ca_addresses = "ca_nodes", active_node = "ca_active_node"
+    recipients    = "backup.recipients", kms_key = "backup.kms_key_id", bucket = "backup.s3.bucket", endpoint = "backup.s3.endpoint"
+    ca_recipients = "ca_backup.recipients", ca_kms_key = "ca_backup.kms_key_id", protected = "deletion_protection"
+  }
+  helper_samples = {
+    for name, value in local.given.shared : name => try(tostring(values(value)[0]), tostring(value[0]), format("%s", value), "")
+    if can(local.helpers[name]) && !local.is_derived
+  }
+  unused_helpers = [
+    for name, sample in local.helper_samples : "Nothing reads ${name} in common/etcd.hcl. Set ${local.helpers[name]} instead."
+    if !strcontains(jsonencode(lookup(local.given.shared, split(".", local.helpers[name])[0], null)), sample)
+  ]
+}
+
+module "names" {
+  source = "../names"
+  sections = [
+    { file = local.file, names = setsubtract(keys(local.own), local.names.secret), supported = local.names[var.kind] },
+    { file = "common/etcd.hcl", names = keys(local.given.shared), supported = concat(local.names.cluster, local.names.shared), has_helpers = true },
+  ]
+}

@@ -1,0 +1,15 @@
+# Rejects files of secrets that other users can read, and sets the variable is_new of an etcd unit.
+# Arguments: the unit's files of secrets, which may be missing.
+for file; do
+  if [ "${file#/}" = "$file" ]; then
+    echo "secrets_directory and ETCD_SECRETS_DIRECTORY must be absolute paths." >&2
+    exit 1
+  fi
+  if [ -e "$file" ] && [ -n "$(find -L "$file" -perm -040 -o -perm -004)" ]; then
+    echo "Other users can read the secrets in $file. Run: chmod 600 $file" >&2
+    exit 1
+  fi
+done
+is_new=true
+"$TG_CTX_TF_PATH" output -json status >/dev/null 2>&1 && is_new=false
+echo "is_new = $is_new" >new.auto.tfvars

@@ -1,0 +1,4 @@
+# Terragrunt generates files with mode 0644, and those with variables hold secrets. In the cache of an earlier tree, the file
+# of patches would add to the settings.
+rm -f patches.auto.tfvars.json
+chmod 700 . && chmod 600 ./*.auto.tfvars.json
