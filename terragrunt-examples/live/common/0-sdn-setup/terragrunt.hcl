@@ -3,10 +3,6 @@ include "root" {
   path = find_in_parent_folders("root.hcl")
 }
 
-include "talos" {
-  path = find_in_parent_folders("common/units/talos.hcl")
-}
-
 locals {
   index   = read_terragrunt_config("../units/cluster-index.hcl").locals
   proxmox = local.index.proxmox
@@ -19,6 +15,12 @@ exclude {
 
 terraform {
   source = format(read_terragrunt_config("../units/source.hcl").locals.pattern, "proxmox-vnets")
+
+  before_hook "protect" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = ["sh", "../settings/scripts/protect.sh"]
+    if       = local.index.refuses_destroy
+  }
 
   before_hook "vnets" {
     commands = ["plan", "apply"]
@@ -36,6 +38,7 @@ generate "provider" {
 }
 
 inputs = {
+  settings    = local.index.identities
   cluster_ids = local.index.ids
   controller  = local.proxmox.evpn_controller
   mtu         = 8930

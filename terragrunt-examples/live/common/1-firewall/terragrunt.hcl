@@ -3,10 +3,6 @@ include "root" {
   path = find_in_parent_folders("root.hcl")
 }
 
-include "talos" {
-  path = find_in_parent_folders("common/units/talos.hcl")
-}
-
 locals {
   index   = read_terragrunt_config("../units/cluster-index.hcl").locals
   proxmox = local.index.proxmox
@@ -16,6 +12,12 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("../units/source.hcl").locals.pattern, "proxmox-firewall")
+
+  before_hook "protect" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = ["sh", "../settings/scripts/protect.sh"]
+    if       = local.index.refuses_destroy
+  }
 
   before_hook "rules" {
     commands = ["plan", "apply"]
@@ -37,6 +39,7 @@ generate "provider" {
 }
 
 inputs = {
+  settings       = local.index.identities
   cluster_ids    = local.index.ids
   admin_networks = local.proxmox.admin_networks
   node_networks  = try(coalesce(local.proxmox.node_networks, local.default_networks), [])

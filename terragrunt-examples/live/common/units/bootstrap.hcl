@@ -3,7 +3,9 @@
 locals {
   common  = find_in_parent_folders("common")
   index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
-  cluster = merge(local.index.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
+  unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  cluster = merge(local.index.defaults, local.own)
 
   health_checks    = try(coalesce(tobool(local.cluster.health_checks)), true)
   rolling_upgrades = try(coalesce(tobool(local.cluster.rolling_upgrades)), false)
@@ -24,6 +26,17 @@ locals {
 terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-bootstrap")
 
+  before_hook "protect" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = ["sh", "../settings/scripts/protect.sh", local.unit]
+    if       = local.index.refuses_destroy
+  }
+
+  before_hook "prepare" {
+    commands = local.index.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh"]
+  }
+
   before_hook "observe" {
     commands = get_terraform_commands_that_need_vars()
     execute  = concat(["sh", "scripts/observe.sh", local.variables_file, local.depth], get_terraform_cli_args())
@@ -36,6 +49,7 @@ generate "nodes" {
   if_exists         = "overwrite"
   disable_signature = true
   contents = jsonencode({
+    settings               = merge(local.index.settings, { unit = local.unit, own = local.own })
     nodes                  = dependency.config.outputs.nodes
     machine_configurations = dependency.config.outputs.machine_configurations
     client_configuration   = dependency.config.outputs.client_configuration

@@ -20,12 +20,25 @@ locals {
   # Network 100 is for everything outside the clusters.
   ids = concat([100], [for cluster in local.clusters : cluster.cluster_id if can(cluster.cluster_id)])
 
+  # The variable `settings` of the networks and the firewall, and the part of it that all clusters share.
+  identities = {
+    clusters = local.clusters
+    shared   = { network = lookup(local.shared, "network", {}) }
+    prefixes = read_terragrunt_config("../ipv6-prefixes.hcl").locals.prefixes
+    destroys = get_terraform_command() == "destroy"
+  }
+  settings = merge(local.identities, { shared = local.shared })
+
   # What the units read before the module has checked the settings.
   defaults = merge({ cluster_name = "", cluster_id = 0, controlplanes = 0, workers = 0, proxmox_nodes = [] }, local.shared)
 
-  is_protected = lookup(local.overrides.clusters, "deletion_protection", true)
-  arguments    = concat(get_terraform_cli_args(), [for end in ["", "_${get_terraform_command()}"] : get_env("TF_CLI_ARGS${end}", "")])
-  destroys     = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
+  # Every unit refuses, because `run --all` destroys the secrets before the VMs. A saved plan is refused when it is created.
+  is_protected    = lookup(local.overrides.clusters, "deletion_protection", true)
+  arguments       = concat(get_terraform_cli_args(), [for end in ["", "_${get_terraform_command()}"] : get_env("TF_CLI_ARGS${end}", "")])
+  destroys        = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
+  refuses_destroy = local.is_protected && local.destroys
+
+  generating_commands = concat(["init", "output", "show", "state", "validate"], get_terraform_commands_that_need_vars())
 
   registry_mock = {
     talos_image_file_ids  = { for node in local.proxmox.nodes : node => "${local.proxmox.image_storage}:iso/mock-talos-image.iso" }

@@ -3,11 +3,24 @@
 locals {
   common  = find_in_parent_folders("common")
   index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
-  cluster = merge(local.index.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
+  unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  cluster = merge(local.index.defaults, local.own)
 }
 
 terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-compute")
+
+  before_hook "protect" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = ["sh", "../settings/scripts/protect.sh", local.unit]
+    if       = local.index.refuses_destroy
+  }
+
+  before_hook "prepare" {
+    commands = local.index.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh"]
+  }
 
   before_hook "controlplanes" {
     commands = ["plan", "apply"]
@@ -16,6 +29,14 @@ terraform {
       [for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1)],
     )
   }
+}
+
+# Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB, and which is no place for patches.
+generate "settings" {
+  path              = "settings.auto.tfvars.json"
+  if_exists         = "overwrite"
+  disable_signature = true
+  contents          = jsonencode({ settings = merge(local.index.settings, { unit = local.unit, own = local.own }) })
 }
 
 generate "provider" {

@@ -4,17 +4,38 @@ locals {
   common    = find_in_parent_folders("common")
   index     = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
   schematic = read_terragrunt_config("${local.common}/install-schematic.hcl").locals
-  cluster   = merge(local.index.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
+  unit      = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  own       = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  cluster   = merge(local.index.defaults, local.own)
 }
 
 terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-config")
+
+  before_hook "protect" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = ["sh", "../settings/scripts/protect.sh", local.unit]
+    if       = local.index.refuses_destroy
+  }
+
+  before_hook "prepare" {
+    commands = local.index.generating_commands
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh"]
+  }
 
   # The state decides the addresses and the peering of an existing cluster. A destroy must not depend on them.
   before_hook "previous_outputs" {
     commands = get_terraform_commands_that_need_vars()
     execute  = ["sh", "scripts/previous-outputs.sh", local.index.destroys ? "ignore" : "read"]
   }
+}
+
+# Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB, and which is no place for patches.
+generate "settings" {
+  path              = "settings.auto.tfvars.json"
+  if_exists         = "overwrite"
+  disable_signature = true
+  contents          = jsonencode({ settings = merge(local.index.settings, { unit = local.unit, own = local.own }) })
 }
 
 # No node accepts other secrets, so this also refuses -replace. prevent_destroy must be a literal, so the module cannot take it as a variable.

@@ -12,7 +12,7 @@ variable "artifacts" {
 }
 
 locals {
-  given = merge({ unit = null, shared = {}, own = {}, misplaced = [], clusters = {}, prefixes = {}, destroys = false }, var.settings)
+  given = merge({ unit = null, shared = {}, own = {}, clusters = {}, prefixes = {}, destroys = false }, var.settings)
 
   required = ["cluster_name", "cluster_id", "controlplanes", "workers", "proxmox_nodes", "storage_default", "network"]
   switches = ["bgp", "firewall", "health_checks", "rolling_upgrades"]

@@ -26,7 +26,6 @@ locals {
   )
   mistakes = concat(
     module.names.refusals,
-    [for name in local.given.misplaced : "${local.file} has ${name} in inputs, which would be ignored. Move it into the locals block."],
     [for name in local.missing : "${local.file} does not set ${name}, which is required."],
     [for name in local.switches : "${name} of ${local.file} must be true or false." if !can(tobool(lookup(local.cluster, name, null)))],
   )

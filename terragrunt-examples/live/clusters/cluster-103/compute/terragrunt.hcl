@@ -2,10 +2,6 @@ include "root" {
   path = find_in_parent_folders("root.hcl")
 }
 
-include "talos" {
-  path = find_in_parent_folders("common/units/talos.hcl")
-}
-
 include "compute" {
   path = find_in_parent_folders("common/units/compute.hcl")
 }
