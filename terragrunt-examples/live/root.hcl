@@ -68,6 +68,12 @@ terraform {
     if       = !local.is_remote
   }
 
+  # Terragrunt 1.0 marks a changed source, but does not install the modules that it newly calls.
+  before_hook "modules" {
+    commands = get_terraform_commands_that_need_vars()
+    execute  = ["sh", "-c", "[ ! -e .terragrunt-init-required ] || \"$TG_CTX_TF_PATH\" get >&2"]
+  }
+
   before_hook "overrides" {
     commands = ["plan", "apply"]
     execute  = ["sh", "-c", "echo \"$0\" >&2", "Note: the environment overrides settings: ${join(", ", local.overrides)}."]

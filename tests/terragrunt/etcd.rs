@@ -61,6 +61,12 @@ fn an_input_that_no_module_has_is_refused() -> Outcome {
         assert_ne!(plan.code, 0, "{plan}");
         plan.expect_output(&format!("{file} sets {input}, which is not supported. Did you mean"));
     }
+    tree.edit(
+        "etcd/events/terragrunt.hcl",
+        "include \"root",
+        "inputs = { quota = 1 }\ninclude \"root",
+    )?;
+    tree.terragrunt("etcd/events", &["plan"])?.expect_output("The input quota of this unit");
     Ok(())
 }
 

@@ -4,7 +4,7 @@ variable "backup_key" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ backup_key = var.backup_key }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ backup_key = var.backup_key }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ backup_key = var.backup_key }, local.blocks))
   }
 }
 

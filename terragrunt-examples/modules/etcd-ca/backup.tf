@@ -4,7 +4,7 @@ variable "backup" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ backup = var.backup }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ backup = var.backup }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ backup = var.backup }, local.blocks))
   }
 }
 

@@ -6,7 +6,7 @@ variable "restore" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ restore = var.restore }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ restore = var.restore }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ restore = var.restore }, local.blocks))
   }
 }
 

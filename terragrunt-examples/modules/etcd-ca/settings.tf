@@ -28,6 +28,8 @@ module "settings" {
 
 locals {
   settings = merge(one(module.settings[*].variables), {})
+
+  # A setting replaces a variable that has its default. They are compared as JSON, because their types differ.
   defaults = { delete_data = "false", forget_unreachable = "false", timeouts = "{}" }
   ca = merge(local.variables, {
     for name in setintersection(keys(local.settings), keys(local.variables)) : name => local.settings[name]
@@ -35,6 +37,7 @@ locals {
   })
 
   # These are separate, so that a caller can derive them from the module's outputs without a cycle.
+  # A conditional would convert both values to one type.
   backup     = concat(var.backup[*], [lookup(local.settings, "backup", null)])[0]
   backup_key = concat(var.backup_key[*], [lookup(local.settings, "backup_key", null)])[0]
 

@@ -145,6 +145,6 @@ variable "timeouts" {
   default     = {}
   validation {
     condition     = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks))
   }
 }

@@ -4,7 +4,7 @@ variable "backup" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ backup = var.backup }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ backup = var.backup }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ backup = var.backup }, local.blocks))
   }
 }
 
@@ -51,7 +51,7 @@ resource "etcd_backup_schedule" "this" {
   name                = try(coalesce(local.backup.name), local.cluster.name)
   nodes               = [local.nodes, try(local.backup.nodes, null)][try(local.backup.nodes == null, true) ? 0 : 1]
   enabled             = try(local.backup.enabled, null)
-  schedule            = try(coalesce(local.cluster.backup_schedule, try(local.backup.schedule, null)), null)
+  schedule            = try(coalesce(local.backup_schedule, try(local.backup.schedule, null)), null)
   recipients          = try(local.backup.recipients, null)
   kms_key_id          = try(coalesce(local.backup.kms_key_id), can(local.backup.recipients[0]) || can(keys(local.backup.passphrase)) ? null : one(etcd_backup_key.this[*].arn))
   kms_region          = try(local.backup.kms_region, null)

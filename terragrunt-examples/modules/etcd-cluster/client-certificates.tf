@@ -5,7 +5,7 @@ variable "client_certificates" {
   nullable    = false
   validation {
     condition     = provider::etcd::argument_errors({ client_certificates = var.client_certificates }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ client_certificates = var.client_certificates }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ client_certificates = var.client_certificates }, local.blocks))
   }
 }
 

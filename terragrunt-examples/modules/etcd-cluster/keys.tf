@@ -8,6 +8,7 @@ locals {
     issuer                = { block = "etcd_cluster.issuer" }
     rbac                  = { block = "etcd_rbac", except = ["cluster", "roles", "users", "password_versions"] }
     restore               = { block = "etcd_cluster.restore" }
+    restore_kms           = { block = "etcd_cluster.restore" }
     signed_certificates   = { block = "etcd_signed_certificate", except = ["cluster"], is_map = true }
     snapshot              = { block = "etcd_snapshot", except = ["cluster"] }
     take_over_credentials = { block = "etcd_cluster.take_over_credentials" }

@@ -4,7 +4,7 @@ variable "rbac" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ rbac = var.rbac }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ rbac = var.rbac }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ rbac = var.rbac }, local.blocks))
   }
 }
 

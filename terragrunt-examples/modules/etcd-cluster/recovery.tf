@@ -6,7 +6,7 @@ variable "restore" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ restore = var.restore }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ restore = var.restore }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ restore = var.restore }, local.blocks))
   }
 }
 
@@ -51,6 +51,6 @@ variable "final_snapshot" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ final_snapshot = var.final_snapshot }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ final_snapshot = var.final_snapshot }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ final_snapshot = var.final_snapshot }, local.blocks))
   }
 }

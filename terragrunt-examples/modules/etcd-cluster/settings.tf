@@ -28,6 +28,8 @@ module "settings" {
 
 locals {
   settings = merge(one(module.settings[*].variables), {})
+
+  # A setting replaces a variable that has its default. They are compared as JSON, because their types differ.
   defaults = { delete_data = "false", forget_unreachable = "false", timeouts = "{}" }
   cluster = merge(local.variables, {
     for name in setintersection(keys(local.settings), keys(local.variables)) : name => local.settings[name]
@@ -35,7 +37,9 @@ locals {
   })
 
   # These are separate, so that a caller can derive them from the module's outputs without a cycle.
+  # A conditional would convert both values to one type.
   backup              = concat(var.backup[*], [lookup(local.settings, "backup", null)])[0]
+  backup_schedule     = concat(var.backup_schedule[*], [lookup(local.settings, "backup_schedule", null)])[0]
   backup_key          = concat(var.backup_key[*], [lookup(local.settings, "backup_key", null)])[0]
   snapshot            = concat(var.snapshot[*], [lookup(local.settings, "snapshot", null)])[0]
   api_servers         = [var.api_servers, lookup(local.settings, "api_servers", {})][length(var.api_servers) > 0 ? 0 : 1]
@@ -47,7 +51,6 @@ locals {
     admin_user                = var.admin_user
     auto_compaction_mode      = var.auto_compaction_mode
     auto_compaction_retention = var.auto_compaction_retention
-    backup_schedule           = var.backup_schedule
     bin_dir                   = var.bin_dir
     certificate_dir           = var.certificate_dir
     certificate_domain        = var.certificate_domain

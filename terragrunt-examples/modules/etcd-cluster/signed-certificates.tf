@@ -5,7 +5,7 @@ variable "signed_certificates" {
   nullable    = false
   validation {
     condition     = provider::etcd::argument_errors({ signed_certificates = var.signed_certificates }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ signed_certificates = var.signed_certificates }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ signed_certificates = var.signed_certificates }, local.blocks))
   }
 }
 

@@ -4,7 +4,7 @@ variable "snapshot" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ snapshot = var.snapshot }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ snapshot = var.snapshot }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ snapshot = var.snapshot }, local.blocks))
   }
 }
 

@@ -11,7 +11,7 @@ variable "issuer" {
   type        = any
   validation {
     condition     = provider::etcd::argument_errors({ issuer = var.issuer }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ issuer = var.issuer }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ issuer = var.issuer }, local.blocks))
   }
 }
 
@@ -166,7 +166,7 @@ variable "take_over_credentials" {
   default     = null
   validation {
     condition     = provider::etcd::argument_errors({ take_over_credentials = var.take_over_credentials }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ take_over_credentials = var.take_over_credentials }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ take_over_credentials = var.take_over_credentials }, local.blocks))
   }
 }
 
@@ -314,6 +314,6 @@ variable "timeouts" {
   default     = {}
   validation {
     condition     = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks) == ""
-    error_message = provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks)
+    error_message = nonsensitive(provider::etcd::argument_errors({ timeouts = var.timeouts }, local.blocks))
   }
 }

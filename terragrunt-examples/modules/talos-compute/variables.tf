@@ -78,13 +78,13 @@ variable "talos_image_file_ids" {
 }
 
 variable "talos_version" {
-  description = "Talos version of the boot image. Required without settings."
+  description = "Talos version of the boot image."
   type        = string
   default     = null
 }
 
 variable "kubernetes_version" {
-  description = "Kubernetes version of the cluster. Required without settings."
+  description = "Kubernetes version of the cluster."
   type        = string
   default     = null
 }

@@ -58,7 +58,7 @@ variable "install_disk" {
 }
 
 variable "installer_image" {
-  description = "Talos installer image. Required, because the Talos provider would otherwise install its own default version regardless of talos_version. Required without settings."
+  description = "Talos installer image. Required without settings, because the Talos provider would install its own default version."
   type        = string
   default     = null
 }
@@ -82,7 +82,7 @@ variable "boot_talos_version" {
 }
 
 variable "talos_version" {
-  description = "Talos version. The tag of an installer_image in artifact_overrides takes precedence, unless they also set talos_version. Required without settings."
+  description = "Talos version. The tag of an installer_image in artifact_overrides takes precedence, unless they also set talos_version."
   type        = string
   default     = null
 }

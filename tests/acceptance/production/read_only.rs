@@ -192,7 +192,7 @@ mod soak {
             "cluster = etcd_cluster.k8s.cluster\n recipients = [var.recipients.data]\n {s3}"
         );
         let restore = format!("restore {{\n from = \"latest\"\n trigger = \"1\"\n {s3}\n }}");
-        let user = "user \"guest\" { password_version = \"1\" }".to_owned();
+        let user = "user \"guest\" {\n roles = []\n password_version = 1\n }".to_owned();
         for (file, kind, body, secret) in [
             ("test.tf", "etcd_snapshot", snapshot, "s3.secret_access_key"),
             ("test_override.tf", "etcd_cluster", restore, "s3.secret_access_key"),

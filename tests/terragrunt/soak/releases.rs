@@ -58,6 +58,9 @@ fn the_networks_firewall_and_machine_configurations_of_0_3_0_do_not_change() -> 
     assert!(before["value"].is_object(), "the output exists");
 
     upgrade_modules(&tree)?;
+    for directory in ["common", CONFIG] {
+        tree.all(directory, &["init"])?.expect_ok();
+    }
     let plan = tree.all("common", &["plan", "-no-color", "-detailed-exitcode"])?;
     assert_eq!(plan.code, 0, "{plan}");
     apply()?.expect_ok();

@@ -11,15 +11,9 @@ locals {
 terraform {
   source = format(read_terragrunt_config("${local.common}/units/source.hcl").locals.pattern, "talos-compute")
 
-  before_hook "protect" {
-    commands = ["plan", "apply", "destroy"]
-    execute  = ["sh", "../settings/scripts/protect.sh", local.unit]
-    if       = local.index.refuses_destroy
-  }
-
   before_hook "prepare" {
     commands = local.index.generating_commands
-    execute  = ["sh", "../settings/scripts/prepare-talos.sh"]
+    execute  = ["sh", "../settings/scripts/prepare-talos.sh", local.index.refuses_destroy ? local.unit : ""]
   }
 
   before_hook "controlplanes" {

@@ -31,7 +31,10 @@ locals {
     { node = local.has_bucket ? local.candidates[0] : null, days = 7, daily = 30, weekly = 8, monthly = 12 },
     try(local.literal.retention, null), local.overrides["backup.retention"],
   )
-  rehearsal = try(local.written.rehearsal == false, true) ? null : merge(
+
+  # It is an object in the file, and a switch in the environment.
+  has_rehearsal = try(local.written.rehearsal != false, false)
+  rehearsal = !local.has_rehearsal ? null : merge(
     { node = reverse(local.candidates)[0], schedule = "Sun 04:00" },
     try(local.literal.rehearsal, null), local.overrides["backup.rehearsal"],
   )
@@ -43,7 +46,7 @@ locals {
     local.literal, local.key, can(local.key.kms_key_id) ? local.kms_access : null,
     { s3 = local.s3, retention = local.retention, rehearsal = local.rehearsal },
   )
-  final_snapshot = !local.has_bucket || length(local.key) == 0 ? null : merge(
+  final_snapshot = local.is_derived || !local.has_bucket || length(local.key) == 0 ? null : merge(
     local.key,
     { for name in ["kms_endpoint", "kms_region"] : name => try(local.cluster_backup[name], null) },
     { compression = "zstd", s3 = { for name, value in local.s3 : name => value if name != "access_key_id" } },
@@ -55,9 +58,10 @@ locals {
     can(local.ca_written.s3.bucket) ? null : try({ s3 = merge(local.s3, coalesce(local.ca_written.s3)) }, null),
   )
 
-  # A common/etcd.hcl from 0.5.0 derives its backups itself.
-  is_derived    = can(local.given.shared.has_backups)
-  shared_backup = { ca = local.ca_backup, cluster = [local.cluster_backup, local.shared.backup][local.is_derived ? 1 : 0] }[var.kind]
+  shared_backup = [
+    { cluster = local.cluster_backup, ca = local.ca_backup },
+    { cluster = local.shared.backup, ca = local.shared.ca_backup },
+  ][local.is_derived ? 1 : 0][var.kind]
 }
 
 # This unit's backups. Its own encryption replaces the shared one.

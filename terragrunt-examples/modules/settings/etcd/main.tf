@@ -22,10 +22,16 @@ locals {
   unit  = local.given.unit
   is_ca = var.kind == "ca"
 
+  # A common/etcd.hcl from 0.5.0 reads the environment and derives its backups itself. Only the switches are corrected.
+  is_derived = can(local.given.shared.deletion)
+  environment = {
+    for path, value in local.given.overrides : path => value if !local.is_derived || contains(concat(local.names.both, ["restore_lost"]), path)
+  }
+
   # The environment's values by their object: "backup.s3.bucket" is local.overrides["backup.s3"].bucket.
   overrides = {
     for parent in ["", "backup", "backup.s3", "backup.retention", "backup.rehearsal", "ca_backup", "restore_kms"] : parent => {
-      for path, value in local.given.overrides : regex("[^.]+$", path) => value if replace(path, "/[.]?[^.]+$/", "") == parent
+      for path, value in local.environment : regex("[^.]+$", path) => value if replace(path, "/[.]?[^.]+$/", "") == parent
     }
   }
   shared = merge(

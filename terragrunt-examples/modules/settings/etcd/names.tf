@@ -28,19 +28,19 @@ locals {
     shared = ["ca_active_node", "ca_backup", "ca_nodes", "download_mirror", "first", "restore_kms", "secrets_directory", "secrets_version"]
   }
 
-  # These look like settings in common/etcd.hcl, so they may be helpers only for the setting that they suggest.
-  helpers = {
+  # These look like settings in common/etcd.hcl, so they may be helpers only if the setting that they suggest is there.
+  suggested = {
     addresses     = "nodes", hosts = "nodes", ca_addresses = "ca_nodes", active_node = "ca_active_node"
     recipients    = "backup.recipients", kms_key = "backup.kms_key_id", bucket = "backup.s3.bucket", endpoint = "backup.s3.endpoint"
     ca_recipients = "ca_backup.recipients", ca_kms_key = "ca_backup.kms_key_id", protected = "deletion_protection"
   }
-  helper_samples = {
-    for name, value in local.given.shared : name => try(tostring(values(value)[0]), tostring(value[0]), format("%s", value), "")
-    if can(local.helpers[name]) && !local.is_derived
-  }
+  present = concat(
+    keys(local.given.shared), formatlist("backup.%s", keys(local.written)), formatlist("backup.s3.%s", keys(local.bucket)),
+    formatlist("ca_backup.%s", keys(local.ca_written)),
+  )
   unused_helpers = [
-    for name, sample in local.helper_samples : "Nothing reads ${name} in common/etcd.hcl. Set ${local.helpers[name]} instead."
-    if !strcontains(jsonencode(lookup(local.given.shared, split(".", local.helpers[name])[0], null)), sample)
+    for name, setting in local.suggested : "common/etcd.hcl sets ${name}, which is no setting. Set ${setting}, or rename that local."
+    if !local.is_derived && contains(local.present, name) && !contains(local.present, setting)
   ]
 }
 

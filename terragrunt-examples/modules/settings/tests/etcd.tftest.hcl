@@ -68,13 +68,13 @@ run "the_ca_follows_the_hosts_and_has_its_own_recipients" {
   }
 }
 
-run "refuses_a_bucket_that_nothing_reads" {
+run "refuses_an_endpoint_that_nothing_reads" {
   command = plan
   module {
     source = "./etcd"
   }
   variables {
-    settings = { unit = "k8s", shared = merge(run.common.merged, { bucket = "other" }) }
+    settings = { unit = "k8s", shared = merge(run.common.merged, { endpoint = "https://s3.test" }) }
   }
   expect_failures = [output.variables]
 }
@@ -112,6 +112,20 @@ run "such_a_copy_does_not_block_the_original" {
   }
   assert {
     condition     = output.variables.name == "k8s"
+    error_message = jsonencode(output.variables)
+  }
+}
+
+run "a_file_of_0_5_0_keeps_its_nodes_and_gains_no_retention" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    settings = { unit = "k8s", shared = merge(run.common.merged, { deletion = {} }), overrides = { nodes = {} } }
+  }
+  assert {
+    condition     = length(output.variables.nodes) == 3 && !can(output.variables.backup.retention)
     error_message = jsonencode(output.variables)
   }
 }

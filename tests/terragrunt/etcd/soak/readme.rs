@@ -30,6 +30,7 @@ fn a_cluster_is_added_and_the_host_of_the_active_ca_replaced_in_one_run() -> Out
     tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     replace(&tree.module(""), &Tree::new()?.module(""))?;
+    tree.all("etcd", &["init"])?.expect_ok();
     expect_quiet_night(&tree)?;
 
     tree.switch_to(None)?;

@@ -121,6 +121,7 @@ fn expect_no_change_after_0_4_0(mode: &str) -> Outcome {
     {
         replace(&to, &from)?;
         for unit in [CONFIG, BOOTSTRAP] {
+            tree.terragrunt(unit, &["init"])?.expect_ok();
             let plan = tree.terragrunt(unit, PLAN)?;
             assert_eq!(plan.code, 0, "{plan}");
         }
