@@ -24,6 +24,7 @@ use crate::{
     spec::{Spec, Storage},
     task::{Gate, Task},
     upid::Upid,
+    vm::Vm,
 };
 
 /// An entry of the call log.
@@ -54,6 +55,7 @@ pub(crate) struct Cluster {
     pub(crate) open_uploads: AtomicUsize,
     pub(crate) firewall: Mutex<Firewall>,
     pub(crate) sdn: Mutex<Sdn>,
+    pub(crate) vms: Mutex<BTreeMap<String, Vm>>,
     storages: Mutex<Vec<Storage>>,
     faults: Mutex<Faults>,
     tasks: Mutex<BTreeMap<String, Arc<Task>>>,
@@ -92,6 +94,7 @@ impl Cluster {
             open_uploads: AtomicUsize::new(0),
             firewall: Mutex::default(),
             sdn: Mutex::default(),
+            vms: Mutex::default(),
             storages: Mutex::new(storages),
             faults: Mutex::default(),
             tasks: Mutex::default(),

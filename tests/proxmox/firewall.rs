@@ -26,7 +26,7 @@ pub(crate) struct Firewall {
 }
 
 #[derive(Debug, Default)]
-struct Set {
+pub(crate) struct Set {
     comment: Option<String>,
     /// Sorted by network, as in the file.
     networks: BTreeMap<String, Value>,
@@ -35,8 +35,10 @@ struct Set {
 #[derive(Debug, Default)]
 struct Group {
     comment: Option<String>,
-    rules: Vec<Map<String, Value>>,
+    rules: Rules,
 }
+
+pub(crate) type Rules = Vec<Map<String, Value>>;
 
 /// Options, and whether each is a number.
 const OPTIONS: [(&str, bool); 6] = [
@@ -151,7 +153,6 @@ fn of_group(
     name: Option<&str>,
     rest: &[&str],
 ) -> Answer {
-    let query = &call.parameters;
     let Firewall { sets, groups, datacenter, .. } = &mut *firewall;
     let (group, name) = match name {
         Some(name) => (
@@ -163,11 +164,29 @@ fn of_group(
         None if call.method == "DELETE" && rest.is_empty() => return Err(call.unknown()),
         None => (datacenter, ""),
     };
+    match (call.method, rest) {
+        ("DELETE", []) if group.rules.is_empty() => {
+            groups.remove(name);
+            Ok(done())
+        }
+        ("DELETE", []) => Err(Reply::thrown(format!("Security group '{name}' is not empty"))),
+        _ => of_rules(call, &mut group.rules, sets, rest),
+    }
+}
+
+/// Handles a call for the rules of a group, the datacenter or a VM.
+pub(crate) fn of_rules(
+    call: &Call<'_>,
+    rules: &mut Rules,
+    sets: &BTreeMap<String, Set>,
+    rest: &[&str],
+) -> Answer {
+    let query = &call.parameters;
     let position = match rest {
         [position] => {
             let wrong = || Reply::parameter("pos", "type check ('integer') failed");
             let position: usize = position.parse().map_err(|_| wrong())?;
-            if position >= group.rules.len() {
+            if position >= rules.len() {
                 let text = format!("no rule at position {position}");
                 return Err(Reply::thrown(text));
             }
@@ -182,13 +201,13 @@ fn of_group(
     };
     match (call.method, position) {
         ("GET", None) => {
-            let rules = group.rules.iter().enumerate();
+            let rules = rules.iter().enumerate();
             let rules: Vec<_> = rules.map(|(index, rule)| at(index.into(), rule)).collect();
             Ok(Reply::data(rules.into()))
         }
         // It comes from the path, and stays a string.
         ("GET", Some(position)) => {
-            let rule = at(position.to_string().into(), &group.rules[position]);
+            let rule = at(position.to_string().into(), &rules[position]);
             Ok(Reply::data(rule))
         }
         ("POST", None) => {
@@ -199,24 +218,19 @@ fn of_group(
             drop_empty(&mut rule);
             rule.entry("enable").or_insert_with(|| 0.into());
             // A new rule is inserted first.
-            group.rules.insert(0, rule);
+            rules.insert(0, rule);
             Ok(done())
         }
         ("PUT", Some(position)) => {
             let changed = rule(query, sets)?;
-            group.rules[position].extend(changed);
-            drop_empty(&mut group.rules[position]);
+            rules[position].extend(changed);
+            drop_empty(&mut rules[position]);
             Ok(done())
         }
         ("DELETE", Some(position)) => {
-            group.rules.remove(position);
+            rules.remove(position);
             Ok(done())
         }
-        ("DELETE", None) if group.rules.is_empty() => {
-            groups.remove(name);
-            Ok(done())
-        }
-        ("DELETE", None) => Err(Reply::thrown(format!("Security group '{name}' is not empty"))),
         _ => Err(call.unknown()),
     }
 }
@@ -290,7 +304,10 @@ fn listed<T>(
 }
 
 /// Parameters as responses contain them, with numbers as JSON numbers.
-fn values(query: &Parameters, known: &[(&str, bool)]) -> Result<Map<String, Value>, Reply> {
+pub(crate) fn values(
+    query: &Parameters,
+    known: &[(&str, bool)],
+) -> Result<Map<String, Value>, Reply> {
     let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
     parameters::only(query, &names)?;
     known

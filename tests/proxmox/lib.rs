@@ -7,8 +7,7 @@
 //! pve-manager 9.1; `real/` verifies it with a real provider.
 //!
 //! A [`Server`] runs in the test's process, and has methods for inspection and fault injection. It
-//! implements only files on storages, the cluster firewall and EVPN networks: no VMs, containers
-//! or user management.
+//! implements only files on storages, firewalls, EVPN networks and the configurations of VMs.
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
@@ -34,6 +33,7 @@ mod spec;
 mod task;
 mod upid;
 mod upload;
+mod vm;
 
 pub use cluster::LoggedCall;
 pub use fault::{Effect, Fault, TaskEnd};

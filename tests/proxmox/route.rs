@@ -13,6 +13,7 @@ use crate::{
     reply::{Answer, Reply},
     sdn,
     task::Task,
+    vm,
 };
 
 /// Any request other than an upload.
@@ -121,6 +122,7 @@ impl Call<'_> {
                 })))
             }
             ("GET", ["qemu" | "lxc"]) => Ok(Reply::data(json!([]))),
+            (_, ["qemu", rest @ ..]) => vm::answer(self, subject, node, rest),
             ("GET", ["query-url-metadata"]) => {
                 download::metadata(cluster, subject, node, query).await
             }
@@ -268,6 +270,11 @@ impl Call<'_> {
                     }));
                 }
             }
+        }
+        for (id, vm) in &*self.cluster.vms() {
+            let vmid = id.parse::<u32>().ok();
+            let id = format!("qemu/{id}");
+            found.push(json!({"id": id, "type": "qemu", "node": vm.node, "vmid": vmid}));
         }
         found.into()
     }

@@ -212,6 +212,18 @@ impl Server {
         self.cluster.firewall().shown()
     }
 
+    /// The `node`, `config`, firewall `options` and `rules` of each VM, by its ID.
+    pub fn vms(&self) -> BTreeMap<String, serde_json::Value> {
+        self.cluster.vms().iter().map(|(id, vm)| (id.clone(), vm.shown())).collect()
+    }
+
+    /// Moves the configuration files of a node's VMs to another node's directory in `/etc/pve`.
+    pub fn move_vms(&self, from: &str, to: &str) {
+        for vm in self.cluster.vms().values_mut().filter(|vm| vm.node == from) {
+            to.clone_into(&mut vm.node);
+        }
+    }
+
     /// The zones and virtual networks that are in effect. Pending changes are not shown.
     pub fn sdn(&self) -> serde_json::Value {
         self.cluster.sdn().shown()

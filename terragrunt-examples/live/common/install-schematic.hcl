@@ -17,7 +17,8 @@ locals {
   ]
 
   # Imager mode: the same extensions as image references for this Talos version, as listed in the image-digests file of
-  # ghcr.io/siderolabs/extensions:<talos_version>. These are those of Talos 1.11, so replace them before you use mode imager.
+  # ghcr.io/siderolabs/extensions:<talos_version>. The plan warns if they are those of another minor version.
+  install_system_extensions_version = "v1.11"
   install_system_extension_images = [
     "ghcr.io/siderolabs/intel-ucode:20250812@sha256:31142ac037235e6779eea9f638e6399080a1f09e7c323ffa30b37488004057a5",
     "ghcr.io/siderolabs/qemu-guest-agent:10.0.2@sha256:9720300de00544eca155bc19369dfd7789d39a0e23d72837a7188f199e13dc6c",

@@ -1,18 +1,43 @@
-# What the plan reports about the running nodes. scripts/observe.sh supplies the observation.
+# What the plan reports about the running nodes.
 
 locals {
-  observed = { for name, node in var.observation.nodes : name => node if contains(keys(var.nodes), name) }
+  access_problems = {
+    maintenance = "%[1]s is in maintenance mode. To configure it, run terragrunt apply -replace='terraform_data.machine[\"%[1]s\"]'"
+    foreign     = "%s rejects the cluster's credentials. If they have expired, apply config"
+  }
+  node_problems = [
+    for name, node in local.observed : [
+      try(format(local.access_problems[node.access], name), node.problem),
+      node.problem == "" && node.change == "" ? "${name} did not report its version or configuration" : "",
+      node.awaits_reboot ? "${name} has etcd settings that take effect only after a reboot" : "",
+      node.has_staged ? "${name} has another configuration for its next boot" : "",
+    ]
+  ]
+  drift = [
+    [for move in local.moves : "${move.name} runs ${move.product} ${move.running}, not ${move.desired}"],
+    [
+      for name, ids in local.schematics : "${name} runs schematic ${ids.running}, not ${ids.desired}, which only rolling_upgrades installs"
+      if try(ids.running != ids.desired, false)
+    ],
+    [
+      for name, paths in local.differences : "${name} differs from its configuration in ${join(", ", paths)}"
+      if length(paths) > 0 && lookup(var.observation.was_applied, name, false)
+    ],
+  ]
 
-  problems = compact(concat(
-    [var.observation.failure == "" ? "" : "the nodes were not checked, because ${var.observation.failure}"],
-    flatten([
-      for name, node in local.observed : [
-        node.problem == "" && node.talos_version == "" ? "${name} did not report its version" : node.problem,
-        contains(["", coalesce(var.talos_version, node.talos_version, "-")], node.talos_version) ? "" : "${name} runs Talos ${node.talos_version}, not ${var.talos_version}",
-        node.awaits_reboot ? "${name} has etcd settings that take effect only after a reboot" : "",
-      ]
-    ]),
-  ))
+  member_ids    = { for name, members in local.member_lists : join(" ", sort(members[*].id)) => name... }
+  controlplanes = [for name, node in var.nodes : name if node.role == "controlplane"]
+  member_problems = [
+    length(local.member_ids) < 2 ? "" : "the control planes list different etcd members: ${join("; ", [
+      for ids, names in local.member_ids : "${ids} on ${join(" and ", names)}"
+    ])}",
+    length(local.members) > length(local.controlplanes) ? "etcd has more members than control planes: ${join(", ", local.members[*].hostname)}" : "",
+  ]
+
+  problems = distinct(compact(flatten([
+    var.observation.failure == "" ? "" : "the nodes were not checked, because ${var.observation.failure}",
+    local.node_problems, local.drift, local.member_problems,
+  ])))
 
   # Only a path and numbers. OpenTofu hides the output of a provisioner that has a sensitive value.
   script_environment = {

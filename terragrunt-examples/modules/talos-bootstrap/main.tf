@@ -9,6 +9,21 @@ locals {
   }
   keeps_addresses = length(local.etcd_subnets.applied) == 0 || local.etcd_subnets.applied == local.etcd_subnets.desired || anytrue([for node in var.nodes : startswith(node.address, "mock-")])
 
+  # Another text would replace every node's first configuration, so it stays, although Talos removes that member itself.
+  machines = {
+    for name, node in var.nodes : name => join("", [
+      "VM ${lookup(var.machine_ids, name, "")}",
+      node.role == "controlplane" ? ". If it replaces a VM, first remove the old etcd member with `talosctl etcd remove-member ID`" : "",
+    ])
+  }
+
+  # A node that is not new gets what it already has, so that only the rollout or `update` changes it.
+  first_configurations = merge(var.machine_configurations, { for name in keys(local.compared) : name => var.running_configurations[name] })
+
+  # A node is not new merely because it is unreachable. It may also be booting, so the apply waits for it.
+  is_observing = (var.health_checks || var.rolling_upgrades) && var.observation.is_bootstrapped != null
+  awaited      = local.is_observing ? [for name in local.unrecorded : name if contains(["unreachable", "unobserved"], local.access[name])] : []
+
   replace_flags = join(" ", [for name in keys(var.nodes) : "-replace='talos_machine_configuration_apply.node[\"${name}\"]'"])
   is_up_to_date = alltrue(values(var.observation.was_applied))
 }
@@ -18,16 +33,25 @@ module "no_mocks" {
   values = concat([for name, node in var.nodes : node.address], values(var.machine_ids))
 }
 
+resource "terraform_data" "new_nodes" {
+  count = length(local.awaited) + var.observation.waits > 0 ? 1 : 0
+
+  triggers_replace = var.observation.waits + min(length(local.awaited), 1)
+
+  provisioner "local-exec" {
+    command     = length(local.awaited) > 0 ? "exec sh \"$SCRIPTS/await-maintenance.sh\"" : "exit 0"
+    quiet       = true
+    environment = merge(local.script_environment, { NODES = join(" ", local.awaited) })
+  }
+
+  depends_on = [module.no_mocks]
+}
+
 resource "terraform_data" "machine" {
   for_each = var.nodes
+  input    = local.machines[each.key]
 
-  # The plan shows this text when the ID changes.
-  input = join("", [
-    "VM ${lookup(var.machine_ids, each.key, "")}",
-    each.value.role == "controlplane" ? ". If it replaces a VM, first remove the old etcd member with `talosctl etcd remove-member ID`" : "",
-  ])
-
-  depends_on = [module.no_mocks, module.settings]
+  depends_on = [module.no_mocks, module.settings, terraform_data.new_nodes]
 }
 
 # The first configuration of a VM. Maintenance mode accepts no apply_mode that rules out a reboot.
@@ -36,7 +60,8 @@ resource "talos_machine_configuration_apply" "node" {
   for_each = var.nodes
 
   client_configuration        = var.client_configuration
-  machine_configuration_input = var.machine_configurations[each.key]
+  machine_configuration_input = local.first_configurations[each.key]
+  apply_mode                  = can(local.compared[each.key]) ? "no_reboot" : "auto"
   node                        = each.value.address
   endpoint                    = each.value.address
 
@@ -52,7 +77,7 @@ resource "talos_machine_configuration_apply" "node" {
     # ignore_changes does not cover an attribute that a newer provider computes. Its update would send the first
     # configuration again, to all nodes at once. A replacement sends the current one, which is safe if they have it.
     postcondition {
-      condition = (local.is_up_to_date && self.machine_configuration_input == var.machine_configurations[each.key]) || alltrue([
+      condition = (local.is_up_to_date && self.machine_configuration_input == local.first_configurations[each.key]) || alltrue([
         for name, value in self : contains(lookup(var.observation.first_attributes, each.key, [name]), name) if value != null
       ])
       error_message = "This version of siderolabs/talos would send ${each.key} its first configuration again. Nothing was changed. ${local.is_up_to_date ? "Apply once with ${local.replace_flags}" : "First revert the pending change of the configurations in config, and plan again."}"
@@ -85,11 +110,11 @@ resource "talos_machine_configuration_apply" "update" {
 
     # Talos' own refusal quotes a diff, whose context can hold secrets.
     precondition {
-      condition     = var.rolling_upgrades || each.key == var.reboot_node || try(local.observed[each.key].change, "") != "reboot"
+      condition     = var.rolling_upgrades || each.key == var.reboot_node || !(contains(local.changing, each.key) && lookup(local.needs_reboot, each.key, false))
       error_message = "The change needs a reboot of ${each.key}. Nothing was changed. Set rolling_upgrades = true, or apply one node at a time with -var reboot_node=${each.key} -target='talos_machine_configuration_apply.update[\"${each.key}\"]'"
     }
     precondition {
-      condition     = var.rolling_upgrades || !startswith(try(local.observed[each.key].change, ""), "rejected")
+      condition     = var.rolling_upgrades || !contains(local.changing, each.key) || !startswith(try(local.observed[each.key].change, ""), "rejected")
       error_message = "Nothing was changed. The configuration of ${each.key} is ${try(local.observed[each.key].change, "")}"
     }
   }
@@ -102,11 +127,16 @@ resource "talos_machine_bootstrap" "this" {
   node                 = var.nodes[local.first].address
   endpoint             = var.nodes[local.first].address
 
-  # The provider would retry for ten minutes, and then fail with AlreadyExists.
   lifecycle {
     precondition {
+      condition     = length(local.refusals) == 0
+      error_message = "Nothing was changed.\n${join("\n", local.refusals)}"
+    }
+
+    # The provider would retry for ten minutes, and then fail with AlreadyExists.
+    precondition {
       condition     = var.observation.is_bootstrapped != false || !anytrue([for node in local.observed : node.is_voter])
-      error_message = "etcd is already bootstrapped, but an interrupted apply did not record that. Run `terragrunt import talos_machine_bootstrap.this machine_bootstrap`, and apply again."
+      error_message = "etcd is already bootstrapped, but the state does not record that. Run `terragrunt import talos_machine_bootstrap.this machine_bootstrap`, and apply again."
     }
   }
 

@@ -94,6 +94,12 @@ variable "settle_seconds" {
   }
 }
 
+variable "drain_timeout" {
+  description = "How long an upgrade may drain a node, such as 30m. It needs talosctl 1.13, whose default is 5m."
+  type        = string
+  default     = null
+}
+
 variable "variables_file" {
   description = "Path of a private JSON file with nodes, machine_configurations and client_configuration, from which the scripts read them."
   type        = string
@@ -112,7 +118,22 @@ variable "observation" {
     first_attributes = optional(map(list(string)), {})
     was_applied      = optional(map(bool), {})
     rollout          = optional(object({ has_failed = bool, number = number }), { has_failed = false, number = 0 })
-    nodes            = optional(map(object({ problem = string, talos_version = string, change = string, is_voter = bool, awaits_reboot = bool })), {})
+    unchanged        = optional(list(string), [])
+    machines         = optional(map(string), {})
+    waits            = optional(number, 0)
+    nodes = optional(map(object({
+      access        = optional(string, "configured")
+      problem       = string
+      talos_version = string
+      schematic     = optional(string, "")
+      hostname      = optional(string, "")
+      change        = string
+      is_voter      = bool
+      members       = optional(list(object({ id = string, hostname = string })), [])
+      awaits_reboot = bool
+      has_staged    = optional(bool, false)
+      is_adopted    = optional(bool, false)
+    })), {})
   })
   default  = {}
   nullable = false

@@ -27,6 +27,7 @@ locals {
   }
   without_override = { cores = null, memory_mb = null, disk_gb = null, gpu_passthrough = null }
   overrides        = { for name, node in module.plan.nodes : name => lookup(local.cluster.node_overrides, name, local.without_override) }
+  disk_gb          = { for name, node in module.plan.nodes : name => coalesce(local.overrides[name].disk_gb, local.sizes[node.role].disk_gb) }
   without_image    = [for node, file_id in local.cluster.talos_image_file_ids : node if file_id == null]
   unknown_nodes    = setsubtract(keys(local.cluster.node_overrides), keys(module.plan.nodes))
 }
@@ -82,7 +83,7 @@ resource "proxmox_virtual_environment_vm" "node" {
     interface    = "scsi0"
     datastore_id = local.cluster.storage_default
     file_format  = "raw"
-    size         = coalesce(local.overrides[each.key].disk_gb, local.sizes[each.value.role].disk_gb)
+    size         = local.disk_gb[each.key]
     discard      = "on"
     ssd          = true
   }
@@ -144,9 +145,9 @@ resource "proxmox_virtual_environment_vm" "node" {
     # A new image applies only to new VMs. Existing VMs are upgraded in place and keep the image of their first boot. They
     # also stay on their Proxmox node when proxmox_nodes changes, because changing node_name would replace them; migrate them
     # in Proxmox instead. A storage or network change would affect all VMs at once and stop etcd, so make it manually, one VM
-    # at a time.
+    # at a time. With any change of a disk, the provider detaches those that it did not create, such as persistent volumes.
     ignore_changes = [
-      cdrom[0].file_id, node_name, disk[0].datastore_id, efi_disk[0].datastore_id, initialization[0].datastore_id, network_device,
+      cdrom[0].file_id, node_name, disk, efi_disk[0].datastore_id, initialization[0].datastore_id, network_device,
     ]
 
     precondition {
@@ -179,5 +180,23 @@ check "machines_that_run" {
       vm.disk[0].datastore_id == local.cluster.storage_default && vm.network_device[0].bridge == local.network.bridge_public && vm.network_device[0].vlan_id == local.network.vlan_public
     ])
     error_message = "The storage or network of existing VMs differs from cluster.hcl. An apply does not move them. Move them in Proxmox one at a time, and wait for `talosctl health` to pass after each."
+  }
+}
+
+locals {
+  resizes = flatten([
+    for name, vm in proxmox_virtual_environment_vm.node : [
+      for disk in vm.disk : disk.size > local.disk_gb[name] ? "  ${name} has ${disk.size} GB, and cannot shrink: raise its disk_gb" :
+      "  pvesh set /nodes/${vm.node_name}/qemu/${vm.vm_id}/resize --disk scsi0 --size ${local.disk_gb[name]}G"
+      if disk.interface == "scsi0" && disk.size != local.disk_gb[name]
+    ]
+  ])
+}
+
+# live/nightly.sh reports each line after the first.
+check "nodes" {
+  assert {
+    condition     = length(local.resizes) == 0
+    error_message = "An apply resizes no disk. Run this on a Proxmox node, and reboot one VM at a time:\n${join("\n", local.resizes)}"
   }
 }

@@ -112,3 +112,9 @@ variable "security_group" {
   type        = string
   default     = null
 }
+
+variable "filtered_nodes" {
+  description = "The security group of each VM that has its rule in the state, from scripts/read-firewalls.sh. If null, the module remembers the group that a VM had first."
+  type        = map(string)
+  default     = null
+}

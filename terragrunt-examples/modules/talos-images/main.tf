@@ -51,3 +51,19 @@ resource "talos_artifact" "this" {
 
   depends_on = [module.no_mocks]
 }
+
+locals {
+  # Earlier trees pinned the extensions of Talos 1.11, and did not say so.
+  has_first_pins = anytrue([for image in var.system_extensions : strcontains(image, "qemu-guest-agent:10.0.2@sha256:9720300de005")])
+  pinned_for     = coalesce(var.system_extensions_version, local.has_first_pins ? "v1.11" : var.talos_version)
+}
+
+check "extensions" {
+  assert {
+    condition = var.mode != "imager" || try(split(".", local.pinned_for)[1] == split(".", var.talos_version)[1], false)
+    error_message = join("\n", [
+      "The extensions are pinned for Talos ${local.pinned_for}. Update them and their version in common/install-schematic.hcl from:",
+      "  crane export ghcr.io/siderolabs/extensions:v${trimprefix(var.talos_version, "v")} - | tar -xO image-digests",
+    ])
+  }
+}

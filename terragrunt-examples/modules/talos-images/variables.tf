@@ -104,3 +104,9 @@ variable "artifact_repository" {
   type        = string
   default     = null
 }
+
+variable "system_extensions_version" {
+  description = "In imager mode, the version of Talos for which system_extensions are pinned, such as v1.13."
+  type        = string
+  default     = null
+}

@@ -6,6 +6,7 @@ mod nodes;
 mod patches;
 mod protection;
 mod soak;
+mod vms;
 
 use std::{error::Error, fs};
 
@@ -14,6 +15,7 @@ use tests::{Outcome, Run};
 
 use crate::tree::Tree;
 
+const GUIDE: &str = "docs/guides/talos-clusters.md";
 const CLUSTER: &str = "clusters/cluster-102";
 const FILE: &str = "clusters/cluster-102/cluster.hcl";
 const COMPUTE: &str = "clusters/cluster-102/compute";

@@ -10,7 +10,7 @@ use super::{APPLY, BOOTSTRAP, CLUSTER, COMPUTE, CONFIG, PLAN, expect_refusal};
 use crate::tree::Tree;
 
 /// Fakes a state in which the unit created these.
-fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Outcome {
+pub(super) fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Outcome {
     tree.pretend(unit, &json!({}))?;
     let path = tree.state(unit);
     let mut state: serde_json::Value = serde_json::from_slice(&fs::read(&path)?)?;

@@ -53,6 +53,8 @@ inputs = {
   system_extensions = local.is_imager ? local.extension_images : local.schematic.install_system_extensions
   kernel_args       = local.schematic.install_kernel_args
 
+  system_extensions_version = lookup(local.schematic, "install_system_extensions_version", null)
+
   # A locally built extension replaces the published one.
   custom_extensions = !local.is_imager ? [] : local.schematic.build_extension ? [dependency.extension.outputs.extension_image] : local.schematic.install_custom_extensions
 

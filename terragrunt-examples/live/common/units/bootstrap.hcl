@@ -13,7 +13,7 @@ locals {
 
   # Only a plan or an apply contacts the nodes.
   contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.index.destroys
-  depth          = !local.contacts_nodes ? "state" : local.rolling_upgrades ? "changes" : local.health_checks ? "health" : "state"
+  scope          = local.contacts_nodes && (local.health_checks || local.rolling_upgrades) ? "nodes" : "state"
 
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
   mock_roles = merge(
@@ -33,7 +33,7 @@ terraform {
 
   before_hook "observe" {
     commands = get_terraform_commands_that_need_vars()
-    execute  = concat(["sh", "scripts/observe.sh", local.variables_file, local.depth], get_terraform_cli_args())
+    execute  = concat(["sh", "scripts/observe.sh", local.variables_file, local.scope], get_terraform_cli_args())
   }
 }
 

@@ -6,6 +6,8 @@ locals {
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
   cluster = merge(local.index.defaults, local.own)
+
+  health_checks = try(coalesce(tobool(local.cluster.health_checks)), true)
 }
 
 terraform {
@@ -19,7 +21,7 @@ terraform {
   before_hook "controlplanes" {
     commands = ["plan", "apply"]
     execute = concat(
-      ["sh", "scripts/keep-controlplanes.sh", tostring(local.cluster.cluster_id)],
+      ["sh", "scripts/keep-controlplanes.sh", tostring(local.cluster.cluster_id), local.health_checks ? "${get_terragrunt_dir()}/../config" : ""],
       [for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1)],
     )
   }

@@ -8,6 +8,8 @@ missing() {
     echo "$NODE has no etcd member that votes in a quorum"
   elif [ "$(talos "$NODE" get machinestatus -o json 2>/dev/null | jq -r .spec.stage)" != running ]; then
     echo "$NODE has not finished booting"
+  else
+    disagreement "$NODE"
   fi
 }
-await 0 missing || fail "$complaint after $TIMEOUT_SECONDS s. The node is configured. See \`talosctl --nodes $(address "$NODE") services\`. It needs DNS, NTP, the registries and the discovery service, and on a recreated VM, the removal of the old member. Apply again to continue waiting."
+await 0 missing || fail "$complaint after $TIMEOUT_SECONDS s. The node is configured. See \`talosctl --nodes $(address "$NODE") services\`. It needs DNS, NTP, the registries and the discovery service. Apply again to continue waiting."

@@ -1,8 +1,8 @@
 # Observes the state and the nodes, and writes the variables that hold the result. Changes nothing.
-# Runs in the root module's directory. Arguments: the module's variables_file, what to observe (state, health or changes),
+# Runs in the root module's directory. Arguments: the module's variables_file, what to observe (state, or any other word for the nodes too),
 # and the arguments of the plan or apply.
 export VARIABLES_FILE="$1"
-depth=$2 cli=${TG_CTX_TF_PATH:-tofu}
+scope=$2 cli=${TG_CTX_TF_PATH:-tofu}
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/talos.sh"
 result=observation.auto.tfvars.json
@@ -23,47 +23,62 @@ fi
 jq --slurp --slurpfile variables "$VARIABLES_FILE" '
   [.[0].resources[]? | select(.mode == "managed") | .instances[] + {type, name}] as $all
   | def by_node(name; value): [$all[] | select(.type == "talos_machine_configuration_apply" and .name == name) | {key: .index_key, value: value}] | from_entries;
+  def was_applied: .attributes.machine_configuration_input == $variables[0].machine_configurations[.index_key];
+  def is_unchanged: was_applied and .status != "tainted" and .attributes.apply_mode == "no_reboot"
+    and .attributes.client_configuration == $variables[0].client_configuration;
   {
     observation: {
       is_bootstrapped: any($all[]; .type == "talos_machine_bootstrap"),
       first_attributes: by_node("node"; [.attributes | to_entries[] | select(.value != null).key]),
-      was_applied: by_node("update"; .attributes.machine_configuration_input == $variables[0].machine_configurations[.index_key]),
+      was_applied: by_node("update"; was_applied),
+      unchanged: [$all[] | select(.name == "update" and is_unchanged).index_key],
+      machines: [$all[] | select(.type == "terraform_data" and .name == "machine") | {key: .index_key, value: .attributes.input.value}] | from_entries,
+      waits: [$all[] | select(.name == "new_nodes").attributes.triggers_replace.value][0],
       rollout: [$all[] | select(.name == "rollout") | {has_failed: (.status == "tainted"), number: .attributes.triggers_replace.value}][0]
     },
     applied_configurations: (by_node("node"; .attributes.machine_configuration_input) + by_node("update"; .attributes.machine_configuration_input))
   }' "$work/state" >"$work/state.json" || exit 1
 
+resource() { talos "$1" get "$2" -o json 2>/dev/null; }
+
 observe() {
-  version=$(version "$1") change='' is_voter=false etcd_changes=''
-  : >"$work/$1.running"
-  if [ -n "$version" ]; then
+  access=$(access "$1") problem="$1 is unreachable, or not configured"
+  version='' schematic='' hostname='' change='' is_voter=false members='' etcd_changes=''
+  : >"$work/$1.configs"
+  if [ "$access" = configured ]; then
+    version=$(version "$1") problem=$(problem "$1") schematic=$(schematic "$1")
+    hostname=$(resource "$1" hostname | jq -r .spec.hostname)
+    resource "$1" machineconfig >"$work/$1.configs" && [ -n "$version" ] && change=$(change "$1")
     if is_controlplane "$1"; then
-      is_voter "$1" && is_voter=true
+      is_voter "$1" && is_voter=true members=$(members "$1")
       # A resource's version starts at 1 with every boot.
-      etcd_changes=$(talos "$1" get etcdconfig -o json 2>/dev/null | jq '.metadata.version - 1')
-    fi
-    if [ "$depth" = changes ]; then
-      talos "$1" get machineconfig v1alpha1 -o json 2>/dev/null | jq -j .spec >"$work/$1.running"
-      [ -s "$work/$1.running" ] && change=$(change "$1")
-    elif jq -e --arg name "$1" '.observation.was_applied[$name] == false' "$work/state.json" >/dev/null; then
-      change=$(change "$1")
+      etcd_changes=$(resource "$1" etcdconfig | jq '.metadata.version - 1')
     fi
   fi
-  jq -n --arg name "$1" --arg problem "$(problem "$1")" --arg version "$version" --arg change "$change" --argjson is_voter $is_voter \
-    --argjson etcd_changes "${etcd_changes:-0}" --rawfile running "$work/$1.running" '{
-      observation: {nodes: {($name): {problem: $problem, talos_version: $version, change: $change, is_voter: $is_voter, awaits_reboot: ($etcd_changes > 0)}}},
-      running_configurations: {($name): $running}
-    }' >"$work/$1.json"
+  jq --arg name "$1" --arg access "$access" --arg problem "$problem" --arg talos_version "$version" --arg schematic "$schematic" \
+    --arg hostname "$hostname" --arg change "$change" --argjson is_voter $is_voter --arg members "$members" \
+    --argjson etcd_changes "${etcd_changes:-0}" --slurpfile configs "$work/$1.configs" '
+    ([$configs[] | {key: .metadata.id, value: .spec}] | from_entries) as $texts | {
+      observation: {nodes: {($name): {
+        $access, $problem, $talos_version, $schematic, $hostname, $change, $is_voter,
+        members: [$members | split("\n")[] | split(" ") | {id: .[0], hostname: .[1]}],
+        awaits_reboot: ($etcd_changes > 0),
+        has_staged: (($texts.persistent // $texts.v1alpha1) != $texts.v1alpha1),
+        is_adopted: (.observation.first_attributes[$name] == null)
+      }}},
+      running_configurations: {($name): ($texts.v1alpha1 // "")}
+    }' "$work/state.json" >"$work/$1.json"
 }
 
 failure=''
-[ "$depth" = state ] || failure=$(missing_tool)
+[ "$scope" = state ] || failure=$(missing_tool)
 jq -n --arg failure "$failure" '{observation: {failure: $failure}}' >"$work/failure.json"
-if [ "$depth" != state ] && [ -z "$failure" ]; then
+if [ "$scope" != state ] && [ -z "$failure" ]; then
   load
-  # Only the nodes that have been configured, 16 at a time.
+  # Also the nodes that the state lacks, but no mock. 16 at a time.
   count=0
-  for name in $(jq -r '.observation.first_attributes | keys[]' "$work/state.json" | grep -xF "$(nodes)"); do
+  for name in $(nodes); do
+    case $(address "$name") in mock-*) continue ;; esac
     observe "$name" &
     [ $((count += 1)) -lt 16 ] || { wait && count=0; }
   done

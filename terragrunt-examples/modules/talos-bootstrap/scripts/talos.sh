@@ -61,6 +61,32 @@ change() {
 
 version() { talos "$1" version 2>/dev/null | awk '/^Server:/ {server = 1} server && $1 == "Tag:" {print $2}'; }
 
+# Prints configured if the node accepts the cluster's credentials. Otherwise maintenance, foreign or unreachable.
+access() {
+  if answer=$(talos "$1" version 2>&1); then
+    echo configured
+  elif ! printf '%s' "$answer" | grep -qE 'x509|tls:'; then
+    echo unreachable
+  elif talos "$1" get version --insecure >/dev/null 2>&1; then
+    echo maintenance
+  else
+    echo foreign
+  fi
+}
+
+schematic() { talos "$1" get extensions -o json 2>/dev/null | jq -r '.spec.metadata | select(.name == "schematic").version'; }
+
+# Prints the ID, hostname and peer URLs of each etcd member that the node lists.
+members() { talos "$1" etcd members 2>/dev/null | awk 'NR > 1 {print $2, $3, $4}' | sort; }
+
+# Prints each other voter that lists other members, as after a second bootstrap.
+disagreement() {
+  own=$(members "$1")
+  for peer in $(controlplanes | grep -vxF "$1"); do
+    ! is_voter "$peer" || [ "$(members "$peer")" = "$own" ] || echo "$1 and $peer list different etcd members"
+  done
+}
+
 # Only a voter of a cluster with quorum answers this request.
 is_voter() { talos "$1" etcd alarm list >"$work/$1.alarms" 2>/dev/null; }
 

@@ -1,8 +1,11 @@
 # Rejects a plan that would destroy VMs that run etcd. A cluster that loses a majority of them loses its data.
-# Arguments: the cluster_id from cluster.hcl, then the names of the desired control plane nodes.
-set -eu
-id=$1
-shift
+# As the unit's only hook that reads the state, it also runs read-firewalls.sh.
+# Arguments: the cluster_id from cluster.hcl, the directory of the unit config or "" without health_checks, and the names of the
+# desired control plane nodes.
+set -u
+id=$1 config=$2
+shift 2
+sh "$(dirname "$0")/read-firewalls.sh" "talos-$id" || exit 1
 
 # This command fails if nothing has been applied yet.
 machines=$("$TG_CTX_TF_PATH" state list 2>/dev/null) || exit 0
@@ -15,14 +18,29 @@ if [ -n "$made" ] && [ "$made" != "$id" ]; then
   exit 1
 fi
 
-gone=
+leaving='' unconfirmed=''
 for name in $there; do
-  case " $* " in
-  *" $name "*) ;;
-  *) gone="$gone${gone:+, }$name" ;;
-  esac
+  case " $* " in *" $name "*) continue ;; esac
+  leaving="$leaving $name"
+  case ",${REMOVED_NODES:-}," in *",$name,"*) ;; *) unconfirmed="$unconfirmed${unconfirmed:+, }$name" ;; esac
 done
-[ -z "$gone" ] && exit 0
+[ -n "$leaving" ] || exit 0
 
-echo "This would destroy control plane nodes without removing their etcd members: $gone. Restore the previous cluster_name and controlplanes in cluster.hcl. To scale down, remove one node at a time, as 'Fewer control planes' in the provider's docs/guides/talos-clusters.md describes." >&2
-exit 1
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/../../talos-bootstrap/scripts/talos.sh"
+[ -z "$unconfirmed" ] || fail "This would destroy control plane nodes without removing their etcd members: $unconfirmed. Restore the previous cluster_name and controlplanes in cluster.hcl. To scale down, follow 'Fewer control planes' in the provider's docs/guides/talos-clusters.md, and name the nodes that have left in REMOVED_NODES."
+[ -n "$config" ] || exit 0
+
+VARIABLES_FILE=$work/variables
+(cd "$config" && terragrunt output -json) >"$work/outputs" || fail "The state of config cannot be read, so etcd's members are unknown. Nothing was changed."
+# Without secrets, no node has been configured.
+grep -q client_configuration "$work/outputs" || exit 0
+jq 'map_values(.value)' "$work/outputs" >"$VARIABLES_FILE"
+load
+listed=$(for name; do is_voter "$name" && members "$name"; done)
+[ -n "$listed" ] || fail "No remaining control plane lists the members of etcd. Nothing was changed. Repair them, and apply again."
+for name in $leaving; do
+  member=$(printf '%s\n' "$listed" | awk -v name="$name" '$2 == name {print $1; exit}')
+  [ -z "$member" ] || fail "$name is still a member of etcd. Nothing was changed. Run \`talosctl etcd leave\` on it. If it is lost, run \`talosctl etcd remove-member $member\` on another node."
+done
+[ "$(printf '%s\n' "$listed" | sort -u | wc -l)" -le $# ] || fail "etcd has more members than the remaining control planes. Nothing was changed. See \`talosctl etcd members\`."

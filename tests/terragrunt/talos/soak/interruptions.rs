@@ -11,14 +11,14 @@ use crate::{
     tree::{Tree, replace},
 };
 
-fn created() -> Result<Cluster, Box<dyn Error>> {
+pub(super) fn created() -> Result<Cluster, Box<dyn Error>> {
     let cluster = Cluster::boot(Tree::new()?, 1)?;
     cluster.apply()?.expect_ok();
     Ok(cluster)
 }
 
 /// The command in a message, from `start` to `end`.
-fn quoted(text: &str, start: &str, end: &str) -> Result<String, Box<dyn Error>> {
+pub(super) fn quoted(text: &str, start: &str, end: &str) -> Result<String, Box<dyn Error>> {
     let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let rest = &flat[flat.find(start).ok_or("a command")?..];
     Ok(rest[..rest.find(end).ok_or("its end")? + end.len()].to_owned())
@@ -105,8 +105,8 @@ fn addresses_that_the_nodes_never_received_are_refused_and_regenerated() -> Outc
     cluster.expect_settled()
 }
 
-fn expect_no_change_after_0_4_0(mode: &str) -> Outcome {
-    let tree = Tree::of_release("0.4.0")?;
+fn expect_no_change_after(release: &str, mode: &str) -> Outcome {
+    let tree = Tree::of_release(release)?;
     set_mode(&tree, "factory", mode)?;
     let cluster = Cluster::boot(tree, 1)?;
     let tree = &cluster.tree;
@@ -131,10 +131,15 @@ fn expect_no_change_after_0_4_0(mode: &str) -> Outcome {
 
 #[test]
 fn a_cluster_of_0_4_0_in_mode_factory_plans_no_change() -> Outcome {
-    expect_no_change_after_0_4_0("factory")
+    expect_no_change_after("0.4.0", "factory")
 }
 
 #[test]
 fn a_cluster_of_0_4_0_in_mode_imager_plans_no_change() -> Outcome {
-    expect_no_change_after_0_4_0("imager")
+    expect_no_change_after("0.4.0", "imager")
+}
+
+#[test]
+fn a_cluster_of_0_5_0_plans_no_change() -> Outcome {
+    expect_no_change_after("0.5.0", "factory")
 }

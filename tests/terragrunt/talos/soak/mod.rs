@@ -1,5 +1,7 @@
 //! Slow scenarios of a Talos cluster. `cargo lab soak` runs them.
 
 mod bgp;
+mod drift;
 mod interruptions;
+mod membership;
 mod rollout;

@@ -86,8 +86,6 @@ fn an_upgrade_that_leaves_a_node_unhealthy_is_rolled_back() -> Outcome {
 #[test]
 fn a_lost_node_stops_an_upgrade_but_not_its_own_replacement() -> Outcome {
     let mut cluster = created()?;
-    let member = cluster.talosctl(13, "get etcdmember -o json | jq -r .spec.memberID")?;
-    let member = member.text.split_whitespace().next().ok_or("an ID")?.to_owned();
     cluster.site().wipe(13)?;
     cluster.tree.pretend_versions("v1.11.6", "1.31.4")?;
     expect_refusal(&impatient_apply(&mut cluster)?, "Stopped at lunacp03: lunacp03 is unreachable");
@@ -97,7 +95,6 @@ fn a_lost_node_stops_an_upgrade_but_not_its_own_replacement() -> Outcome {
     cluster.apply()?.expect_ok();
 
     cluster.tree.pretend_versions("v1.11.6", "1.31.4")?;
-    cluster.talosctl(11, &format!("etcd remove-member {member}"))?.expect_ok();
     cluster.site().start(13)?;
     cluster.pretend_vms(Some(13))?;
     cluster.apply()?.expect_ok();

@@ -1,0 +1,10 @@
+# Waits until each of NODES, which were unreachable during the plan, has shown that it is new.
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/talos.sh"
+load
+
+unanswered() { case $(access "$1") in unreachable | foreign) echo "$1 is unreachable, or has other secrets" ;; esac }
+for name in $NODES; do
+  await 0 unanswered "$name" || fail "$complaint after $TIMEOUT_SECONDS s. No node was changed. Check its VM and network, and apply again."
+  [ "$(access "$name")" = maintenance ] || fail "$name is already configured. Nothing was changed. Apply again to compare it first."
+done

@@ -1,0 +1,82 @@
+//! Real Talos nodes that leave the cluster, or that the state does not know.
+
+use std::fs;
+
+use tests::{Outcome, page};
+
+use crate::{
+    talos::{
+        APPLY, BOOTSTRAP, CLUSTER, COMPUTE, CONFIG, FILE, GUIDE, add,
+        cluster::{Cluster, WORKER},
+        expect_refusal, protection,
+    },
+    tree::Tree,
+};
+
+#[test]
+fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
+    let mut cluster = Cluster::boot(Tree::new()?, 3)?;
+    cluster.apply()?.expect_ok();
+    let names = ["lunacp01", "lunacp02", "lunacp03"];
+    protection::pretend(&cluster.tree, COMPUTE, "proxmox_virtual_environment_vm", "node", &names)?;
+    cluster.tree.edit(FILE, "controlplanes = 3", "controlplanes = 1")?;
+    cluster.tree.set("REMOVED_NODES", "lunacp02,lunacp03");
+    let plan = || cluster.tree.terragrunt(COMPUTE, &["plan", "-refresh=false", "-no-color"]);
+    for node in [13, 12] {
+        expect_refusal(&plan()?, "lunacp02 is still a member of etcd");
+        cluster.talosctl(node, "etcd leave")?.expect_ok();
+        cluster.site().wipe(node)?;
+    }
+    plan()?.expect_output("node[\"lunacp03\"] will be destroyed");
+
+    cluster.nodes = vec![11, WORKER];
+    cluster.pretend_vms(None)?;
+    let apply = cluster.apply()?;
+    apply.expect_ok();
+    apply.expect_output("0 added, 0 changed, 6 destroyed");
+    assert_eq!((cluster.voters()?, cluster.reboots()?), (1, vec![]));
+    cluster.expect_settled()?;
+
+    cluster.tree.edit(FILE, "controlplanes = 1", "controlplanes = 3")?;
+    for node in [12, 13] {
+        cluster.site().start(node)?;
+        cluster.nodes.push(node);
+    }
+    cluster.pretend_vms(None)?;
+    cluster.apply()?.expect_ok();
+    assert_eq!(cluster.voters()?, 3);
+    Ok(())
+}
+
+#[test]
+fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
+    let mut cluster = Cluster::boot(Tree::new()?, 1)?;
+    cluster.apply()?.expect_ok();
+    let member = cluster.talosctl(11, "etcd members")?.text;
+    let talosconfig = cluster.tree.live("talosconfig");
+    cluster.tree.set("TALOSCONFIG", &talosconfig.display().to_string());
+    let tree = &cluster.tree;
+    for unit in [CONFIG, BOOTSTRAP] {
+        fs::remove_file(tree.state(unit))?;
+    }
+    expect_refusal(&cluster.apply()?, "lunacp01 is configured with other secrets");
+
+    fs::remove_file(tree.state(CONFIG))?;
+    tree.edit(FILE, "\"time\":", "\"env\":{\"A\":\"b\"},\"time\":")?;
+    let moved = "controlplane_patches = [jsonencode({ cluster = { etcd = { advertisedSubnets = \
+                 [\"10.9.0.0/24\"] } } })]";
+    add(tree, moved)?;
+    let commands = page::code(GUIDE, "Adopt a running cluster", "shell")?.concat();
+    let commands = commands.replace("terragrunt apply", "terragrunt apply -auto-approve");
+    let refused = tree.shell(CLUSTER, &format!("set -e\n{commands}"))?;
+    expect_refusal(&refused, "because it differs in cluster.etcd.advertisedSubnets");
+
+    tree.edit(FILE, moved, "")?;
+    tree.terragrunt(CONFIG, &[APPLY, &["-var", "previous_outputs={}"]].concat())?.expect_ok();
+    expect_refusal(&cluster.plan()?, "lunawk01 differs in machine.env");
+    add(tree, "rolling_upgrades = true")?;
+    cluster.apply()?.expect_ok();
+    assert_eq!(cluster.reboots()?, [11, WORKER]);
+    assert_eq!(cluster.talosctl(11, "etcd members")?.text, member);
+    cluster.expect_settled()
+}
