@@ -30,11 +30,15 @@ if [ -n "${SSH_PRIVATE_KEY:-}" ]; then
   export TG_SSH_PRIVATE_KEY_FILE=$scratch/key
   (umask 077 && printf '%s\n' "$SSH_PRIVATE_KEY" >"$TG_SSH_PRIVATE_KEY_FILE")
 fi
+if [ -n "${SSH_BACKUP_KEY:-}" ]; then
+  export TG_BACKUP_SSH_KEY_FILE=$scratch/backup-key
+  (umask 077 && printf '%s\n' "$SSH_BACKUP_KEY" >"$TG_BACKUP_SSH_KEY_FILE")
+fi
 if [ -n "${SSH_KNOWN_HOSTS:-}" ]; then
   export TG_SSH_KNOWN_HOSTS_FILE=$scratch/known_hosts
   printf '%s\n' "$SSH_KNOWN_HOSTS" >"$TG_SSH_KNOWN_HOSTS_FILE"
 fi
-unset SSH_PRIVATE_KEY SSH_KNOWN_HOSTS
+unset SSH_PRIVATE_KEY SSH_BACKUP_KEY SSH_KNOWN_HOSTS
 export ETCD_SECRETS_DIRECTORY=$scratch
 for name in $(compgen -e | grep '^TFVARS_'); do
   unit=$(tr 'A-Z_' 'a-z-' <<<"${name#TFVARS_}")

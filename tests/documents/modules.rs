@@ -25,8 +25,8 @@ const RESOURCES: [(&str, &str, &str); 10] = [
     ("etcd-cluster", "etcd_snapshot", "snapshot"),
 ];
 
-/// References to the module's cluster or CA, which the module sets itself.
-const REFERENCES: [&str; 2] = ["cluster", "issuer"];
+/// The sources of a resource. A module sets its own cluster or CA.
+const REFERENCES: [&str; 3] = ["cluster", "issuer", "talos"];
 
 /// Another notation for the blocks of `etcd_rbac`, which the module generates.
 const RBAC_MAPS: [&str; 4] = ["roles", "users", "passwords", "password_versions"];
@@ -165,6 +165,10 @@ impl Module {
             keys.insert(key);
         }
         for nested in &block.blocks {
+            if REFERENCES.contains(&nested.name) {
+                except.push(nested.name);
+                continue;
+            }
             keys.insert(nested.name);
             self.expect_block(resource, variable, &join(path, nested.name), &nested.block);
         }

@@ -72,7 +72,8 @@ pub(crate) fn answer(call: &Call<'_>, subject: &Subject, node: &str, rest: &[&st
             let disk = parameters::required(query, "disk")?;
             let size = format!("size={}", parameters::required(query, "size")?);
             let drive = vm.config.get(disk).and_then(Value::as_str);
-            let drive = drive.ok_or(Reply::thrown(format!("disk '{disk}' does not exist")))?;
+            let drive =
+                drive.ok_or_else(|| Reply::thrown(format!("disk '{disk}' does not exist")))?;
             let kept = drive.split(',').filter(|option| !option.starts_with("size="));
             vm.config[disk] = kept.chain([&*size]).collect::<Vec<_>>().join(",").into();
             task("resize", id)

@@ -60,7 +60,8 @@ pub fn public_client(additional: Option<Vec<CertificateDer<'static>>>) -> Client
     builder().with_root_certificates(roots).with_no_client_auth()
 }
 
-fn builder() -> ConfigBuilder<ClientConfig, WantsVerifier> {
+/// The start of every client's settings.
+pub fn builder() -> ConfigBuilder<ClientConfig, WantsVerifier> {
     let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
     builder.with_safe_default_protocol_versions().expect("aws-lc-rs supports the default versions")
 }

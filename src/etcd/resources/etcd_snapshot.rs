@@ -5,7 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use model::{Attr, Map, Model, Problems, Schema};
 use planner::{
-    backup::{Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage},
+    backup::{
+        Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage, TalosConfig,
+    },
     config::{
         cluster_handle::ClusterHandle,
         descriptions::{CLUSTER_REFERENCE, describe_nodes},
@@ -24,6 +26,7 @@ use crate::{
     backup::{
         kms, local_directory, passphrase,
         snapshot::{self, Taken},
+        talos,
     },
     config::cluster_handle,
     context::Shared,
@@ -39,8 +42,13 @@ use crate::{
 /// takes a new one.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
-    #[tf(description = format!("The cluster to take a snapshot of. {CLUSTER_REFERENCE}"))]
+    #[tf(optional, description = format!(
+        "The cluster to take a snapshot of. Exactly one of `cluster` and `talos` is required. \
+         {CLUSTER_REFERENCE}"
+    ))]
     pub(crate) cluster: Attr<ClusterHandle>,
+    #[tf(block)]
+    pub(crate) talos: Attr<TalosConfig>,
     #[tf(optional, description = describe_nodes(
         "The hosts through which to take the snapshot, under the cluster's node keys. \
          They are tried in order until one is reachable. Default: the hosts of all \
@@ -80,6 +88,7 @@ pub(crate) struct Facts {
     #[tf(computed)]
     database_size: Attr<i64>,
     /// An etcd revision that the snapshot is known to contain. It may also contain later ones.
+    /// `0` for a Talos cluster, which reports none.
     #[tf(computed)]
     revision_at_least: Attr<i64>,
     /// The etcd version of the member that provided the snapshot.
@@ -109,6 +118,11 @@ impl EtcdSnapshot {
         };
         let generated = passphrase::generate_key(encryption, storage).await;
         generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
+        if let (Some(source), Place::Other(to)) = (change.config.talos.known(), &to) {
+            let (taken, warnings) = talos::take(source, to, storage).await?;
+            state.facts = facts(&taken);
+            return Ok(Outcome::new(state, Vec::new(), warnings));
+        }
         let handle = &state.cluster;
         let nodes =
             if state.nodes.is_null() { cluster_handle::nodes(handle) } else { state.nodes.clone() };
@@ -190,17 +204,33 @@ fn facts(taken: &Taken) -> Facts {
 /// Whether a change requires a new snapshot.
 fn is_due(prior: &Config, planned: &Config) -> bool {
     let causes = |config: &Config| {
-        let Config { cluster, nodes: _, triggers, node, local, storage, facts: _ } = config.clone();
+        let Config { cluster, talos, nodes: _, triggers, node, local, storage, facts: _ } =
+            config.clone();
         let Storage { keys, mut s3, kms_credentials: _, passphrase } = storage;
         // The state never contains a secret.
         if let Some(s3) = s3.known_mut() {
             s3.key.secret_access_key = Attr::Null;
         }
         // Only a different cluster counts, not a change to the same one.
-        let id = cluster.or_default().id;
+        let id = (cluster.or_default().id, talos.or_default().name);
         (id, triggers, node, local, keys, s3, passphrase.is_null())
     };
     *prior == Config::default() || causes(prior) != causes(planned)
+}
+
+fn check_source(config: &Config) -> Problems {
+    let Config { cluster, talos, nodes, node, .. } = config;
+    let mut problems = talos::check(talos);
+    if !cluster.is_unknown() && !talos.is_unknown() && cluster.is_null() == talos.is_null() {
+        let detail = "Set cluster, such as etcd_cluster.k8s.cluster, or add a talos block.";
+        problems.error(Config::CLUSTER, "Exactly one of cluster and talos is required", detail);
+    }
+    if talos.known().is_some() && (node.known().is_some() || !nodes.entries.is_empty()) {
+        let detail = "The machine that runs the apply connects to the Talos API itself. Remove \
+                      node and nodes, and set s3 or directory.";
+        problems.error(Config::TALOS, "A snapshot of Talos uses no SSH host", detail);
+    }
+    problems
 }
 
 /// The errors in `nodes`, which only a new snapshot reads.
@@ -220,7 +250,8 @@ impl Resource<Config> for EtcdSnapshot {
 
     async fn validate(&self, config: &Config) -> Problems {
         let storage = &config.storage;
-        let may_be_unknown = [Config::CLUSTER, Config::NODES, Storage::KMS_CREDENTIALS];
+        let may_be_unknown =
+            [Config::CLUSTER, Config::TALOS, Config::NODES, Storage::KMS_CREDENTIALS];
         let is_known = config.unknown_inputs().iter().all(|name| may_be_unknown.contains(name))
             && !storage.kms_credentials.is_unknown();
         let mut problems = match Place::read(config) {
@@ -229,6 +260,7 @@ impl Resource<Config> for EtcdSnapshot {
         };
         problems.extend(local_directory::check(&config.local));
         problems.extend(kms::check(storage));
+        problems.extend(check_source(config));
         problems.extend(storage.near_misses());
         problems
     }
@@ -245,6 +277,7 @@ impl Resource<Config> for EtcdSnapshot {
         if is_due(&change.prior, &planned) {
             diagnostics.extend(passphrase::check(&change.config.storage));
             diagnostics.extend(change.config.storage.missing_secrets().warning());
+            diagnostics.extend(talos::warn_without_key(&change.config.talos));
             diagnostics.extend(check_nodes(&change.config.nodes));
             planned.mark_computed_unknown();
         }

@@ -75,7 +75,7 @@ pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccess
 /// Does nothing for a cluster that has never had a user or a revocation.
 pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<(), Failed> {
     let Some(directory) =
-        data_directory(root, job).filter(|_| job.s3.is_some() && job.ca_directory.is_none())
+        data_directory(root, job).filter(|_| job.s3.is_some() && job.has_member())
     else {
         return Ok(());
     };

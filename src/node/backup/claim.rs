@@ -171,6 +171,7 @@ mod tests {
             cleans_bucket: false,
             secrets_file: None,
             ca_directory: None,
+            talos: None,
             secrets_version: None,
             rehearsal_days: None,
             deltas: None,

@@ -32,7 +32,7 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         )
         .hint("Run `etcd-node status` to list the schedules.")
     })?;
-    if job.ca_directory.is_none() {
+    if job.has_member() {
         job.use_incarnation(incarnation(root, &job.cluster));
     }
     let Some(path) = &job.secrets_file else {

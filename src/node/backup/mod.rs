@@ -12,6 +12,7 @@ mod job;
 mod limits;
 mod metrics;
 mod on_demand;
+mod origin;
 mod prune;
 mod rehearse;
 mod relay;
@@ -23,6 +24,7 @@ mod source;
 mod spool;
 mod standing;
 mod stock;
+mod talos;
 mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};

@@ -1,7 +1,7 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{Catalogue, ClusterIdentity, Rehearsed},
+    backup::{Catalogue, ClusterIdentity, Rehearsed, talos::emptied_cluster},
     name::Name,
 };
 use tokio::runtime::Handle;
@@ -65,7 +65,9 @@ pub(crate) async fn list(
     })?;
     let catalogue = catalogue.map_err(store_failure)?;
     let (mut backups, tests) = (catalogue.backups().to_vec(), catalogue.restore_tests());
-    backups.retain(|(name, _)| name.history().id == job.history().id);
+    backups.retain(|(name, _)| {
+        emptied_cluster(&name.cluster_id).unwrap_or_else(|| name.history().id) == job.history().id
+    });
     let windows = catalogue.windows().into_iter().rev().take(request.limit as usize);
     let windows = windows.map(|window| RecoveryWindow {
         from_s: window.first.at_s,

@@ -3,11 +3,10 @@
 use std::time::{Duration, Instant};
 
 use formats::{
-    backup::{BackupName, Job, Manifest, Secrets},
+    backup::{BackupName, Job, Secrets},
     name::Name,
 };
 use store::{Bucket, Places, Written};
-use tokio::sync::mpsc;
 
 use super::{
     access,
@@ -15,19 +14,19 @@ use super::{
     ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
-    job, prune,
+    job,
+    origin::Origin,
+    prune,
     rehearse::{self, Outcome},
     report,
-    snapshot::{self, BUFFERED_CHUNKS},
-    source::{self, Source},
     standing::{self, Standing},
     stock::{self, check_directory},
+    talos,
 };
 use crate::{
     clock,
     failure::Failed,
     files::root::Root,
-    progress::Tracker,
     proto::{BackUpRequest, BackUpResponse, failure::Kind},
     state::lock,
 };
@@ -105,9 +104,24 @@ async fn back_up_and_prune(
     is_forced: bool,
     unconfirmed: Option<String>,
 ) -> Result<Done, Failed> {
+    let talos = match &job.talos {
+        Some(settings) => Some(Box::pin(talos::find(root, job, secrets, settings)).await),
+        None => None,
+    };
+    let talos = match talos.transpose() {
+        // Without the bucket's histories, only a local copy is safe.
+        Err(failed) if job.s3.is_some() && job.directory.is_some() => {
+            let local = Job { s3: None, ..job.clone() };
+            let copy = Box::pin(back_up_and_prune(root, &local, secrets, true, None)).await;
+            return Err(with_local_copy(failed, copy.ok().map(|done| done.place).as_deref()));
+        }
+        found => found?,
+    };
+    let history = talos.as_ref().map_or(&job.cluster_id, |source| &source.selection.history);
+    let job = &Job { cluster_id: history.clone(), ..job.clone() };
     // Prune first, because the backup may need the space.
     let prune_warning = prune::directory(root, job);
-    let mut done = Box::pin(attempt(root, job, secrets, is_forced)).await?;
+    let mut done = Box::pin(attempt(root, job, secrets, is_forced, talos)).await?;
     if let Err(failed) = Box::pin(access::save(root, job, secrets)).await {
         let text = format!("The users, roles and revocations were not saved: {failed}.");
         done.warnings.push((Part::Users, text));
@@ -127,7 +141,8 @@ async fn keep_local_copy(root: &Root, job: &Job, secrets: &Secrets, marker: &str
     let mut failed = standing::superseded(job, marker);
     if job.directory.is_some() && job.ca_directory.is_none() {
         prune::directory(root, job);
-        let copy = Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true)).await;
+        let copy =
+            Box::pin(attempt(root, &Job { s3: None, ..job.clone() }, secrets, true, None)).await;
         failed = with_local_copy(failed, copy.ok().map(|done| done.place).as_deref());
     }
     let text = failed.with_hint();
@@ -217,12 +232,8 @@ pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpR
     job.use_incarnation(job::incarnation(root, &job.cluster));
     let directory = job.directory.as_deref().unwrap_or_default();
     root.checked_path(directory)?;
-    let source = source::find(root, &source::request(&job)).await?;
-    check_directory(
-        root,
-        &job,
-        u64::try_from(source.fact.database_size_bytes).unwrap_or_default(),
-    )?;
+    let source = Origin::member(root, &job, false).await?;
+    check_directory(root, &job, source.size_bytes())?;
     let written = Box::pin(take(root, &job, &Secrets::default(), None, "", &source)).await?;
     Ok(BackUpResponse {
         path: format!("{directory}/{}/{}", job.cluster, written.name.snapshot()),
@@ -235,6 +246,7 @@ async fn attempt(
     job: &Job,
     secrets: &Secrets,
     is_forced: bool,
+    talos: Option<talos_etcd::Source>,
 ) -> Result<Done, Failed> {
     if let Some(directory) = &job.ca_directory {
         return ca::attempt(root, job, secrets, is_forced, directory).await;
@@ -242,12 +254,11 @@ async fn attempt(
     let bucket = open(job, secrets.writing.as_ref()).await.map_err(store_failure)?;
     // The first backup with new settings must fail if a later, larger one would.
     let bucket = bucket.map(|bucket| bucket.always_multipart(job::is_changed(root, job)));
-    let source = if is_forced {
-        source::find_even_without_quorum(root, &source::request(job)).await?
-    } else {
-        source::find(root, &source::request(job)).await?
+    let source = match talos {
+        Some(source) => Origin::Talos(source),
+        None => Origin::member(root, job, is_forced).await?,
     };
-    let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
+    let size = source.size_bytes();
     let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
     let folder = job.folder();
     let must_verify_settings = job::must_verify_settings(root, job);
@@ -310,9 +321,10 @@ async fn attempt(
     if !is_forced {
         warnings.extend(Box::pin(stock::check_previous(root, configured, bucket.as_ref())).await);
     }
-    if let (true, Some(_), Some(bucket)) = (source.fact.linearizable, job.deltas, &bucket)
+    if let (Origin::Member(source), Some(_), Some(bucket)) = (&source, job.deltas, &bucket)
+        && source.fact.linearizable
         && let Err(failed) =
-            Box::pin(chain::join(root, configured, bucket, &source, &written.name)).await
+            Box::pin(chain::join(root, configured, bucket, source, &written.name)).await
     {
         let text = format!("Deltas cannot be applied to the latest backup: {}", failed.with_hint());
         warnings.push((Part::Deltas, text));
@@ -324,7 +336,7 @@ async fn attempt(
     let text = format!(
         "took a backup of {} bytes from member {} in {:.1} s: {place}",
         written.manifest.size,
-        source.node,
+        written.manifest.member,
         started.elapsed().as_secs_f64(),
     );
 
@@ -358,47 +370,11 @@ async fn take(
     secrets: &Secrets,
     bucket: Option<&Bucket>,
     folder: &str,
-    source: &Source,
+    source: &Origin,
 ) -> Result<Written, Failed> {
     let directory = directory(root, job);
     let places = Places { bucket, folder, directory: directory.as_ref() };
-    let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);
-    let keys = if source.fact.linearizable {
-        source::count_keys(root, &source.query, source.fact.revision).await
-    } else {
-        None
-    };
-    let about = source.about(root, job.cluster.as_str(), &job.configuration_file);
-    let draft = Manifest {
-        client_name: job.client_name.clone(),
-        etcd_version: about.version,
-        revision_at_least: about.revision,
-        has_quorum: Some(source.fact.linearizable),
-        keys,
-        size: about.size,
-        compression: job.compression,
-        limits: about.limits.into_iter().collect(),
-        revoked: Some(about.revoked.into_iter().collect()),
-        ..Manifest::draft(job.cluster.as_str(), &job.cluster_id, &about.node, clock::now_ms())
-    };
-    let tracker = Tracker::new(job.cluster.as_str(), draft.size);
-    let track = |chunk: Vec<u8>| {
-        tracker.add(chunk.len());
-        chunk
-    };
-    let (read, written) = tokio::join!(
-        snapshot::read(root, source, sender, track),
-        store::back_up(
-            places,
-            job.name.as_str(),
-            &job.encryption,
-            secrets.encrypting(&job.encryption),
-            draft,
-            snapshot
-        )
-    );
-    read?;
-    let written = written.map_err(store_failure)?;
+    let written = source.take(root, job, secrets, places).await?;
     match written.lost {
         Some(error) => {
             let place = local_path(root, job, &written.name);

@@ -38,6 +38,10 @@ pub(super) enum Standing {
 /// `is_forced` lets a host without a serving member write, which may save the last copy of the
 /// data.
 pub(super) async fn of(root: &Root, job: &Job, secrets: &Secrets, is_forced: bool) -> Standing {
+    // The control planes decide its history, whichever host asks them.
+    if job.talos.is_some() {
+        return Standing::Current;
+    }
     let doubt = if job.ca_directory.is_some() { None } else { doubt(root, job).await };
     let mut outage = None;
     if let Some(why) = doubt.as_ref().filter(|_| !is_forced && !is_applying(root, job)) {

@@ -63,7 +63,7 @@ fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
     let cluster = |owner: &String| {
         let schedule = schedule_of(owner)?;
         let text = bounded::text(&root.at(&job_file(&schedule)))?;
-        let job: Job = serde_json::from_str(&text).ok()?;
+        let job = serde_json::from_str::<Job>(&text).ok().filter(|job| job.talos.is_none())?;
         Some(if job.ca_directory.is_some() {
             format!("etcd_step_ca/{}", job.cluster)
         } else {

@@ -1,7 +1,7 @@
 # Object variables have the type any, because an object type drops unknown keys. These are the keys that they accept.
 locals {
   blocks = {
-    backup     = { block = "etcd_backup_schedule", except = ["cluster", "issuer"] }
+    backup     = { block = "etcd_backup_schedule", except = ["cluster", "issuer", "talos"] }
     backup_key = { block = "etcd_backup_key" }
     restore    = { block = "etcd_step_ca.restore" }
     timeouts   = { block = "etcd_step_ca.timeouts" }

@@ -1,7 +1,7 @@
 # Object variables have the type any, because an object type drops unknown keys. These are the keys that they accept.
 locals {
   blocks = {
-    backup                = { block = "etcd_backup_schedule", except = ["cluster", "issuer"] }
+    backup                = { block = "etcd_backup_schedule", except = ["cluster", "issuer", "talos"] }
     backup_key            = { block = "etcd_backup_key" }
     client_certificates   = { block = "etcd_client_certificate", except = ["cluster"], is_map = true }
     final_snapshot        = { block = "etcd_cluster.final_snapshot" }
@@ -10,7 +10,7 @@ locals {
     restore               = { block = "etcd_cluster.restore" }
     restore_kms           = { block = "etcd_cluster.restore" }
     signed_certificates   = { block = "etcd_signed_certificate", except = ["cluster"], is_map = true }
-    snapshot              = { block = "etcd_snapshot", except = ["cluster"] }
+    snapshot              = { block = "etcd_snapshot", except = ["cluster", "talos"] }
     take_over_credentials = { block = "etcd_cluster.take_over_credentials" }
     timeouts              = { block = "etcd_cluster.timeouts" }
   }

@@ -61,7 +61,7 @@ resource "talos_machine_configuration_apply" "node" {
 
   client_configuration        = var.client_configuration
   machine_configuration_input = local.first_configurations[each.key]
-  apply_mode                  = can(local.compared[each.key]) ? "no_reboot" : "auto"
+  apply_mode                  = local.access[each.key] == "configured" ? "no_reboot" : "auto"
   node                        = each.value.address
   endpoint                    = each.value.address
 
@@ -119,7 +119,7 @@ resource "talos_machine_configuration_apply" "update" {
     }
   }
 
-  depends_on = [talos_machine_configuration_apply.node, talos_machine_bootstrap.this, terraform_data.rollout]
+  depends_on = [talos_machine_configuration_apply.node, talos_machine_bootstrap.this, terraform_data.snapshot, terraform_data.rollout]
 }
 
 resource "talos_machine_bootstrap" "this" {

@@ -20,6 +20,7 @@ locals {
     Talos = join(" ", [
       "Do not roll back to another minor version, whose etcd may not start. Set talos_version = \"%s\", or pin its installer in",
       "artifact_overrides, and apply to finish the upgrade. If a drain failed, raise drain_timeout, or drain that node first.",
+      "To undo a finished upgrade of a patch version, first run `talosctl rollback` on each node.",
     ])
   }
   version_refusals = concat(
@@ -30,6 +31,7 @@ locals {
     ],
     [for move in local.refused_downgrades : "${move.name} runs ${move.product} ${move.running}, and ${move.desired} is a downgrade."],
     [for move in local.refused_downgrades : format(local.ways_forward[move.product], move.running)],
+    [for move in local.refused_downgrades : "To configure only the new VMs, apply with -target=talos_machine_configuration_apply.node." if local.is_replacing],
   )
 
   # With other values, a node would leave its cluster, or etcd would lose its quorum.
@@ -51,7 +53,7 @@ locals {
       if local.access[name] == "foreign"
     ],
     [
-      for name in local.unrecorded : "${name} is not new, but its configuration could not be compared. Plan again."
+      for name in local.changing : "${name} is not new, but its configuration could not be compared. Plan again."
       if local.access[name] == "configured" && !can(local.compared[name])
     ],
     [

@@ -6,7 +6,7 @@ locals {
 
   # A revert returns a node to the last configuration that was completely applied. A killed rollout leaves no record, only
   # some nodes that it did not reach.
-  is_mixed = contains([for node in local.observed : node.change], "none")
+  is_mixed = !local.last_rollout.is_recorded && contains([for node in local.observed : node.change], "none")
   reverted = [
     for name in keys(local.compared) : name if var.rolling_upgrades && lookup(var.observation.was_applied, name, false) && (
       local.observed[name].change != "none" ? local.last_rollout.has_failed || local.is_mixed : local.last_rollout.has_failed && contains(local.downgrades[*].name, name)
@@ -129,5 +129,5 @@ resource "terraform_data" "rollout" {
   }
 
   # A recreated VM is configured first, so that the health of other nodes never blocks that.
-  depends_on = [talos_machine_configuration_apply.node, talos_machine_bootstrap.this]
+  depends_on = [talos_machine_configuration_apply.node, talos_machine_bootstrap.this, terraform_data.snapshot]
 }

@@ -100,6 +100,20 @@ variable "drain_timeout" {
   default     = null
 }
 
+variable "skip_snapshot" {
+  description = "Whether to upgrade without the snapshot that a cluster with the setting backup takes first."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "backup_secrets_file" {
+  description = "Path of a file that sets backup_secrets of talos-backup, for that snapshot."
+  type        = string
+  default     = ""
+  nullable    = false
+}
+
 variable "variables_file" {
   description = "Path of a private JSON file with nodes, machine_configurations and client_configuration, from which the scripts read them."
   type        = string
@@ -117,10 +131,12 @@ variable "observation" {
     is_bootstrapped  = optional(bool)
     first_attributes = optional(map(list(string)), {})
     was_applied      = optional(map(bool), {})
-    rollout          = optional(object({ has_failed = bool, number = number }), { has_failed = false, number = 0 })
+    rollout          = optional(object({ has_failed = bool, is_recorded = optional(bool, false), number = number }), { has_failed = false, number = 0 })
     unchanged        = optional(list(string), [])
     machines         = optional(map(string), {})
     waits            = optional(number, 0)
+    snapshots        = optional(number, 0)
+    cli              = optional(string, "tofu")
     nodes = optional(map(object({
       access        = optional(string, "configured")
       problem       = string

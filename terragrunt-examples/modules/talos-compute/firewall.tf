@@ -29,6 +29,11 @@ resource "terraform_data" "filtered" {
 
   lifecycle {
     ignore_changes = [input]
+
+    postcondition {
+      condition     = !local.is_filtering || self.input != null
+      error_message = "The firewall of ${each.key} could not be turned off again. Apply once with -replace='terraform_data.filtered[\"${each.key}\"]'."
+    }
   }
 }
 

@@ -20,6 +20,7 @@ mod recovery;
 mod restarts;
 mod restore;
 mod sizes;
+mod talos;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -66,6 +67,8 @@ pub enum Error {
     Lab(#[from] lab::Error),
     #[error(transparent)]
     Host(#[from] host::Error),
+    #[error(transparent)]
+    Talos(#[from] crate::talos::Error),
     /// A measured process failed.
     #[error("failed to measure {what}")]
     Measure { what: &'static str, source: command::Error },
@@ -112,6 +115,8 @@ pub enum Part {
     Deltas,
     /// Talos images.
     Images,
+    /// A backup of a Talos cluster.
+    Talos,
 }
 
 /// Measures `parts` `runs` times.
@@ -176,6 +181,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
     }
     if parts.contains(&Part::Recovery) {
         recovery::measure(runs, home, &provider, &archives, &mut figures)?;
+    }
+    if parts.contains(&Part::Talos) {
+        talos::measure(runs, home, &provider, &mut figures)?;
     }
     Ok(figures)
 }

@@ -12,11 +12,15 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use crate::command::{self, command};
+use crate::containers::{bridge::Family, host, lab::Lab};
 use crate::home::Home;
 use crate::peers::program::{self, Program};
 use crate::process::Process;
 use crate::suite::note;
 use crate::{containers::cgroup, prerequisite, repository};
+
+/// The site's address suffix in the network of a lab.
+const ROUTER: u8 = 200;
 
 /// A site or a node could not be started or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +33,8 @@ pub enum Error {
     Program(#[from] program::Error),
     #[error(transparent)]
     Command(#[from] command::Error),
+    #[error(transparent)]
+    Host(#[from] host::Error),
     #[error("failed to access the files of a Talos site")]
     File(#[from] io::Error),
     #[error("the Talos site did not start. Its error is above")]
@@ -151,6 +157,37 @@ impl Site {
             },
             "cluster": {"discovery": {"registries": {"service": {"endpoint": service(3000)}}}},
         })
+    }
+
+    /// Lets the site and the hosts of a lab reach each other.
+    pub fn connect(&self, lab: &Lab) -> Result<(), Error> {
+        let network = lab.network().expect("hosts of a lab have a network");
+        let [v4, v6] = [Family::V4, Family::V6].map(|family| network.host(family, ROUTER));
+        let (pid, bridge, id) = (self.first_process.pid(), network.bridge(), self.cluster_id);
+        let link = format!(
+            "ip link add talos{pid} master {bridge} up type veth peer name lab netns {pid}"
+        );
+        command::output(&mut command(&["sh", "-c", &link]))?;
+        let route = format!(
+            "ip address add {v4}/24 dev lab && ip address add {v6}/64 dev lab \
+             && ip link set lab up && echo 1 >/proc/sys/net/ipv6/conf/all/forwarding"
+        );
+        command::output(self.nsenter(&["--net"]).args(["sh", "-c", &route]))?;
+        for (host, number) in lab.hosts().iter().zip(1..) {
+            let own = network.host(Family::V6, number);
+            let route = format!(
+                "ip address add {own}/64 dev host0 nodad && ip route add fd00:{id}::/64 via {v6}"
+            );
+            host.root_text(&["sh", "-c", &route])?;
+        }
+        Ok(())
+    }
+
+    /// A shell in the site's network, in which `etcdctl` reaches the member of a control plane.
+    pub fn etcd_shell(&self, node: u8, commands: &str) -> Result<String, Error> {
+        let mut shell = self.nsenter(&["--net", "--mount", "--pid"]);
+        shell.arg("sh").arg(script("node.sh")).args(["etcd", &node.to_string(), commands]);
+        Ok(command::output(&mut shell)?)
     }
 
     /// The same command in the site's network, with the site's `talosctl` on its `PATH`.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs one Talos node in a site, and starts it again whenever it exits. Runs in the site's namespaces, with the environment of
 # site.sh and GROUP, a control group.
-# Arguments: start, stop or wipe, and the node's address suffix.
+# Arguments: start, stop, wipe or etcd; the node's address suffix; and for etcd, shell commands.
 set -eu
 node=$2 script=$0
 cd "$SITE"
@@ -85,7 +85,17 @@ stop() {
   flock "$node.lock" true
 }
 
+# Runs commands with the client certificate that Talos itself uses for etcd.
+with_etcd() {
+  secrets=$(find "$cgroup" -name cgroup.procs -exec cat {} + | while read -r pid; do
+    [ ! -e "/proc/$pid/root/system/secrets/etcd/admin.key" ] || echo "/proc/$pid/root/system/secrets/etcd"
+  done | head -n 1)
+  ETCDCTL_ENDPOINTS="https://[fd00:$CLUSTER::$node]:2379" ETCDCTL_CACERT=$secrets/ca.crt ETCDCTL_CERT=$secrets/admin.crt \
+    ETCDCTL_KEY=$secrets/admin.key sh -ec "$1"
+}
+
 case $1 in
+etcd) with_etcd "$3" ;;
 start)
   [ -e "$node.namespaces" ] || create </dev/null >/dev/null 2>&1
   touch "$node.on"

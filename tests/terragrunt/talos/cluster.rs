@@ -45,10 +45,14 @@ impl Cluster {
 
     /// Fakes the state of `compute`, in which one VM may have been recreated.
     pub(super) fn pretend_vms(&self, recreated: Option<u8>) -> Outcome {
+        self.pretend_machines(|node| (recreated == Some(node)).to_string())
+    }
+
+    pub(super) fn pretend_machines(&self, machine_id: impl Fn(u8) -> String) -> Outcome {
         let id = |node: &u8| {
             let role = if *node < WORKER { "cp" } else { "wk" };
             let name = format!("luna{role}0{}", node % 10);
-            (name, json!((recreated == Some(*node)).to_string()))
+            (name, json!(machine_id(*node)))
         };
         let ids: Map<_, _> = self.nodes.iter().map(id).collect();
         self.tree.pretend(COMPUTE, &json!({"machine_ids": ids}))
@@ -56,7 +60,8 @@ impl Cluster {
 
     /// Applies `config` and `bootstrap`.
     pub(super) fn apply(&self) -> Result<Run, Box<dyn Error>> {
-        let all = ["run", "--all", "--filter", "!./compute", "--", "apply"];
+        let all =
+            ["run", "--all", "--filter", "!./compute", "--filter", "!./backup", "--", "apply"];
         self.tree.terragrunt(CLUSTER, &[&all[..], &["-no-color"]].concat())
     }
 

@@ -40,6 +40,7 @@ use super::{
     listed::Listed,
     name::BackupName,
     retention::{Rehearsed, complete, rehearsed},
+    talos::emptied_cluster,
 };
 use crate::etcd::identity::{ClusterIdentity, Relation};
 
@@ -189,11 +190,22 @@ impl Catalogue {
     /// The newest snapshot of any cluster, apart from those that `latest` never selects.
     pub fn newest_current(&self) -> Option<BackupName> {
         let newest = |id| self.of(&Lineage::latest_of(id)).snapshots.pop_last();
-        self.ids().into_iter().filter_map(newest).max()
+        let ids = self.ids();
+        let newest = ids.iter().copied().filter_map(newest).max();
+        newest.filter(|name| ids.len() == 1 || emptied_cluster(&name.cluster_id).is_none())
     }
 
+    /// An empty Talos cluster is left out once its original has a newer backup.
     fn ids(&self) -> BTreeSet<&str> {
-        self.snapshots.iter().map(|name| name.history().id).collect()
+        let mut ids = BTreeSet::new();
+        let (dated, postdated): (Vec<_>, Vec<_>) =
+            self.snapshots.iter().rev().partition(|name| !self.is_postdated(name));
+        for id in dated.into_iter().chain(postdated).map(|name| name.history().id) {
+            if emptied_cluster(id).is_none_or(|original| !ids.contains(original)) {
+                ids.insert(id);
+            }
+        }
+        ids
     }
 
     /// Chooses among the backups of a lineage, unless the state, the markers and the backups
@@ -273,7 +285,10 @@ impl Catalogue {
                     other.any(target).or_else(|_| other.any(RecoveryTarget::Latest)).ok()
                 };
                 let choices = several.iter().filter_map(source).collect();
-                Err(Unavailable::SeveralClusters(sources(choices, target)))
+                let is_emptied = self.ids().iter().any(|id| emptied_cluster(id).is_some());
+                let refusal =
+                    if is_emptied { Unavailable::Emptied } else { Unavailable::SeveralClusters };
+                Err(refusal(sources(choices, target)))
             }
         }
     }

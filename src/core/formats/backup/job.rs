@@ -4,7 +4,7 @@ use std::{fmt, ops::Not};
 
 use serde::{Deserialize, Serialize};
 
-use super::{compression::Compression, name::folder, tiers::Tiers};
+use super::{compression::Compression, name::folder, talos::Talos, tiers::Tiers};
 use crate::etcd::identity::ClusterIdentity;
 use crate::{
     digest::sha256,
@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The newest job format that this version reads. See [`Job::required_format`].
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 /// One host's configuration for backing up one cluster. It contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +56,9 @@ pub struct Job {
     /// If set, the job backs up the CA in this directory instead of a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_directory: Option<String>,
+    /// If set, the job backs up this Talos cluster, and this host has no member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub talos: Option<Talos>,
     /// Days between restore tests on this host; `None` disables them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal_days: Option<u32>,
@@ -69,6 +72,11 @@ impl Job {
     /// job file stays as it is, and no job can move an old member to a later history.
     pub fn use_incarnation(&mut self, incarnation: u32) {
         self.cluster_id = ClusterIdentity { incarnation, ..self.history() }.to_string();
+    }
+
+    /// Whether it backs up a cluster with a member on this host.
+    pub fn has_member(&self) -> bool {
+        self.ca_directory.is_none() && self.talos.is_none()
     }
 
     /// The history that it writes to.
@@ -95,7 +103,9 @@ impl Job {
     /// and one without tiers or deltas would delete the backups that they keep.
     pub fn required_format(&self) -> u32 {
         let has_passphrase = matches!(self.encryption, Encryption::Passphrase(_));
-        if has_passphrase || !self.retention.tiers.is_empty() || self.deltas.is_some() {
+        if self.talos.is_some() {
+            3
+        } else if has_passphrase || !self.retention.tiers.is_empty() || self.deltas.is_some() {
             2
         } else {
             1
@@ -112,9 +122,10 @@ impl Job {
         };
         let settings = (&self.s3, &self.directory, encryption, self.secrets_version);
         // Hosts store the fingerprint, so it must not change for a job without compression.
-        let text = match self.compression {
-            Compression::None => serde_json::to_vec(&settings),
-            compression @ Compression::Zstd => serde_json::to_vec(&(settings, compression)),
+        let text = match (self.compression, &self.talos) {
+            (Compression::None, None) => serde_json::to_vec(&settings),
+            (compression, None) => serde_json::to_vec(&(settings, compression)),
+            (compression, Some(talos)) => serde_json::to_vec(&(settings, compression, talos)),
         };
         sha256(&text.expect("plain data serializes to JSON"))
     }

@@ -16,6 +16,7 @@ mod name;
 mod record;
 mod restoration;
 mod retention;
+pub mod talos;
 mod tiers;
 
 pub use crate::{

@@ -6,6 +6,7 @@ use super::{
     job::Retention,
     listed::Listed,
     name::{BackupName, CLAIMS},
+    talos,
     tiers::DAY_S,
 };
 
@@ -129,7 +130,8 @@ pub fn expired(
         }
     };
     let expired = files.iter().filter(is_expired);
-    expired.map(|file| file.path.clone()).collect()
+    let records = talos::outdated_records(files, owner.cluster_id);
+    expired.map(|file| file.path.clone()).chain(records).collect()
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod near_miss;
 mod restore;
 mod s3;
 mod storage;
+mod talos_source;
 
 pub use access_key::{AccessKey, KmsDecryptKey, KmsEncryptKey, describe_kms_credentials};
 pub use formats::backup::*;
@@ -18,3 +19,4 @@ pub use near_miss::near_misses;
 pub use restore::{CaRestore, RESTORE, RestoreConfig, RestoreSource};
 pub use s3::{S3Download, S3KeylessUpload, S3Place, S3Upload, ServerSideEncryption};
 pub use storage::{Destination, FinalSnapshot, LocalDirectory, Storage};
+pub use talos_source::TalosConfig;

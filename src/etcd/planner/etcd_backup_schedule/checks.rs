@@ -105,10 +105,13 @@ fn refuse(view: &View, problems: &mut Problems) {
     let (Some(before), configured) = (&view.before, &view.desired) else {
         return;
     };
-    let names = [
-        (Common::NAME, &before.name, &configured.name),
-        (Config::CLUSTER, &before.cluster.name, &configured.cluster.name),
-    ];
+    let mut names = vec![(Common::NAME, before.name.to_string(), configured.name.to_string())];
+    let (old, new) = (&before.cluster, &configured.cluster);
+    names.push(if old.talos.is_some() || new.talos.is_some() {
+        (Config::TALOS, old.label(), new.label())
+    } else {
+        (Config::CLUSTER, old.name.to_string(), new.name.to_string())
+    });
     for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
         problems
             .error(

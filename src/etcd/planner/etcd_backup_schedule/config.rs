@@ -3,7 +3,7 @@
 use model::{Attr, Block, Model, Problems};
 
 use crate::{
-    backup::{AccessKey, KmsDecryptKey, Storage, describe_kms_credentials},
+    backup::{AccessKey, KmsDecryptKey, Storage, TalosConfig, describe_kms_credentials},
     config::{
         cluster_handle::ClusterHandle,
         common::{Common, Descriptions},
@@ -14,9 +14,9 @@ use crate::{
     },
 };
 
-/// Schedules encrypted backups of an etcd cluster, or of a CA's keys, to S3-compatible storage or a
-/// directory. systemd timers on the hosts take the backups, so no apply has to run. One host takes
-/// each backup, and the next host takes over if it fails.
+/// Schedules encrypted backups of an etcd cluster, a Talos cluster's etcd or a CA's keys, to
+/// S3-compatible storage or a directory. systemd timers on the hosts take the backups, so no apply
+/// has to run. One host takes each backup, and the next host takes over if it fails.
 ///
 /// Destroying this resource removes the timers and keeps the backups. See [Backup and
 /// restore](../guides/backup-and-restore.md).
@@ -26,7 +26,7 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
     #[tf(optional, description = format!(
-        "The cluster to back up. Exactly one of `cluster` and `issuer` is required. \
+        "The cluster to back up. Exactly one of `cluster`, `issuer` and `talos` is required. \
          {CLUSTER_REFERENCE}"
     ))]
     pub cluster: Attr<ClusterHandle>,
@@ -37,6 +37,8 @@ pub struct Config {
          cluster that trusts the CA, so use separate `recipients`. {ISSUER_REFERENCE}"
     ))]
     pub issuer: Attr<IssuerHandle>,
+    #[tf(block)]
+    pub talos: Attr<TalosConfig>,
     /// When to take backups: an interval that divides an hour or a day, such as `30m`, or a systemd
     /// calendar expression, such as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. Without a time
     /// zone, each host uses its own. Cron syntax is rejected with an error that shows the
@@ -53,9 +55,9 @@ pub struct Config {
     /// only here are lost with the host.
     #[tf(optional)]
     pub directory: Attr<String>,
-    /// Version number of the write-only attributes. Required if any of them is set. The provider
-    /// cannot detect changes to those attributes, so change this number to write their new values
-    /// to the hosts.
+    /// Version number of the write-only attributes other than `talos.ca_key`. Required if any of
+    /// them is set. The provider cannot detect changes to those attributes, so change this number
+    /// to write their new values to the hosts.
     #[tf(optional)]
     pub secrets_version: Attr<i64>,
     #[tf(block)]
@@ -200,7 +202,8 @@ pub struct ProxyConfig {
 fn common() -> Block {
     let nodes = describe_nodes(
         "The hosts that take backups, under the same node keys as in the cluster or CA. Default: \
-         all of its hosts, with their SSH settings.",
+         all of its hosts, with their SSH settings. Required with `talos`: any hosts that reach \
+         its endpoints.",
         &[IDENTIFYING_ADDRESS, MACHINE],
     );
     Common::described(Descriptions {

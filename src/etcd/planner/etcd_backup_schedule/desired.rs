@@ -11,7 +11,9 @@ use super::{
 };
 use crate::{
     backup::{
-        Compression, Deltas, Destination, Encryption, FINAL_NAME, Retention, S3, SNAPSHOT_NAME, Tls,
+        Compression, Deltas, Destination, Encryption, FINAL_NAME, Retention, S3, SNAPSHOT_NAME,
+        Tls,
+        talos::{self, Talos},
     },
     config::{
         common::Common,
@@ -34,6 +36,8 @@ pub struct Cluster {
     pub members: BTreeMap<NodeKey, Member>,
     /// The CA's directory, if it is a CA.
     pub ca_directory: Option<String>,
+    /// Set for a Talos cluster. `members` then has the hosts that take its backups.
+    pub talos: Option<Talos>,
 }
 
 /// The name under which a CA's keys are backed up, and their ID once the root exists.
@@ -46,32 +50,41 @@ impl Cluster {
     /// A CA as a backup source. Its ID is a prefix of the root fingerprint, which separates the
     /// backups of a recreated CA with the same name.
     pub fn of_ca(issuer: &Issuer, nodes: impl Iterator<Item = NodeKey>) -> Option<Self> {
-        let member = || Member {
-            url: String::new(),
-            tls: Tls::default(),
-            configuration_file: String::new(),
-        };
         let (name, id) = ca_subject(issuer)?;
         Some(Self {
             name,
             id: id?,
             client_name: String::new(),
-            members: nodes.map(|key| (key, member())).collect(),
+            members: nodes.map(|key| (key, Member::default())).collect(),
             ca_directory: Some(issuer.directory.clone()),
+            talos: None,
         })
+    }
+
+    /// A Talos cluster as a backup source.
+    pub fn of_talos((name, talos): (Name, Talos), nodes: impl Iterator<Item = NodeKey>) -> Self {
+        Self {
+            id: talos::id(&name),
+            name,
+            client_name: String::new(),
+            members: nodes.map(|key| (key, Member::default())).collect(),
+            ca_directory: None,
+            talos: Some(talos),
+        }
     }
 
     /// Its name in messages and in the units' descriptions.
     pub fn label(&self) -> String {
         match &self.ca_directory {
             Some(_) => format!("CA {}", self.name.as_str().trim_start_matches("ca-")),
+            None if self.talos.is_some() => format!("Talos cluster {}", self.name),
             None => format!("etcd cluster {}", self.name),
         }
     }
 }
 
 /// What a client on a member's host needs to connect to that member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     /// Its client URL.
     pub url: String,
@@ -222,7 +235,7 @@ fn read_rehearsal(
     cluster: &Cluster,
     problems: &mut Problems,
 ) -> Option<(NodeKey, String)> {
-    let rehearsal = config.rehearsal.known()?;
+    let rehearsal = config.rehearsal.known().filter(|_| cluster.talos.is_none())?;
     let configured = rehearsal.node.known()?;
     let key = NodeKey::parse(configured).ok();
     let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));

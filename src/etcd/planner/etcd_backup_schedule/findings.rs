@@ -7,6 +7,7 @@ use super::{
     install::{files, job, rehearsal_days, timers},
     schedule::interval_s,
     step::{Manifest, Step},
+    talos,
 };
 use crate::{
     backup::{
@@ -69,6 +70,8 @@ pub(super) fn findings(
         .into_iter()
         .map(|cause| Finding { cause, step: Step::Install { node: node() } })
         .collect();
+    let certificate = talos::certificate(desired, host);
+    found.extend(certificate.map(|cause| Finding { cause, step: Step::Certify { node: node() } }));
     // The restore test waits for a pending backup on the first node.
     let first = desired.nodes.keys().next();
     let waits =

@@ -57,6 +57,7 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
         client_name: "0123456789abcdef.k8s.client.etcd.internal".to_owned(),
         members: (1..=3).map(member).collect(),
         ca_directory: None,
+        talos: None,
     };
     let mut problems = Problems::default();
     let desired = Desired::read(config, cluster, &mut problems);

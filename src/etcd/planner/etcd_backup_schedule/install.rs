@@ -9,7 +9,7 @@ use super::{
     desired::{Cluster, Desired},
     point_in_time,
     schedule::{interval_bound_days, interval_s},
-    time_zone,
+    talos, time_zone,
 };
 use crate::{
     backup::{
@@ -157,6 +157,7 @@ pub fn once(
         secrets_file: None,
         secrets_version: None,
         ca_directory: cluster.ca_directory.clone(),
+        talos: cluster.talos.clone(),
         rehearsal_days: None,
         deltas: None,
     }))
@@ -171,6 +172,7 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     if let Some(deltas) = desired.deltas {
         files.extend(DELTA.files(desired, key, &point_in_time::calendar(deltas)));
     }
+    files.extend(talos::root_file(desired));
     files.extend(job(desired, key).map(|job| {
         let text = serde_json::to_string_pretty(&job).expect("a job serializes to JSON");
         RenderedFile { mode: 0o600, ..RenderedFile::public(job_file(&desired.name), text + "\n") }

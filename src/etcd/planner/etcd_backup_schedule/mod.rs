@@ -19,6 +19,7 @@ mod schedule;
 mod secrets;
 mod step;
 mod symptoms;
+mod talos;
 mod time_zone;
 
 pub use checks::{View, needs_other_paths};
@@ -32,6 +33,7 @@ pub use install::{delta_service, installed, observed_paths, once, service, timer
 pub use plan::plan;
 pub use point_in_time::read_interval;
 pub use schedule::check as check_schedule;
-pub use secrets::writes_secrets;
+pub use secrets::{signs_certificate, writes_secrets};
 pub use step::{Manifest, Step};
 pub(crate) use symptoms::missing_backup;
+pub use talos::CREDENTIALS_MODE;

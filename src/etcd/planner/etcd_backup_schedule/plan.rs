@@ -25,6 +25,9 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         desired.calendar
     );
     let mut steps = vec![timers];
+    if desired.cluster.talos.is_some() {
+        steps.push("issue each host a certificate with the Talos role os:etcd:backup".to_owned());
+    }
     if desired.is_enabled {
         steps.push(format!("take the first backup to {}", desired.location()));
         steps.extend(desired.deltas.map(|_| "save the first recovery point".to_owned()));

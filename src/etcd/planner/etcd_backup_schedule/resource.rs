@@ -52,7 +52,8 @@ impl OnHosts for Desired {
     }
 
     fn leaves_with(&self) -> Option<String> {
-        Some(source_owner(&self.cluster.name, self.cluster.ca_directory.is_some()))
+        let source = source_owner(&self.cluster.name, self.cluster.ca_directory.is_some());
+        self.cluster.talos.is_none().then_some(source)
     }
 
     fn creation_fingerprint(&self) -> String {

@@ -7,6 +7,7 @@ use model::Problem;
 use super::{Config, Desired, Manifest, Step, View, plan};
 use crate::{
     config::secrets::{Missing, is_unset},
+    lifecycle::finding::with_new_hosts,
     observation::observed::Observed,
 };
 
@@ -71,6 +72,12 @@ impl Config {
 pub fn writes_secrets(view: &View) -> bool {
     let (steps, _) = plan(&view.desired, &view.observed);
     steps.iter().any(|step| matches!(step, Step::Install { .. }))
+}
+
+/// Whether the apply needs the key of a Talos cluster's CA.
+pub fn signs_certificate(view: &View) -> bool {
+    let (steps, _) = plan(&view.desired, &with_new_hosts(view));
+    steps.iter().any(|step| matches!(step, Step::Certify { .. }))
 }
 
 #[cfg(test)]

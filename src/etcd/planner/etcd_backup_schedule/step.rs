@@ -11,6 +11,8 @@ use crate::name::NodeKey;
 pub enum Step {
     /// Writes the job, the secrets and the timers.
     Install { node: NodeKey },
+    /// Issues the certificate for the Talos API.
+    Certify { node: NodeKey },
     /// Takes a backup now, which verifies the keys, the credentials and the connection to the
     /// store.
     TakeBackup { node: NodeKey },
@@ -25,6 +27,7 @@ impl Step {
     pub fn node(&self) -> &NodeKey {
         match self {
             Self::Install { node }
+            | Self::Certify { node }
             | Self::TakeBackup { node }
             | Self::SaveDelta { node }
             | Self::ClaimCreation { node } => node,
@@ -37,6 +40,9 @@ impl fmt::Display for Step {
         match self {
             Self::Install { node } => {
                 write!(formatter, "install the backup job and its timer on node {node}")
+            }
+            Self::Certify { node } => {
+                write!(formatter, "issue a certificate for the Talos API on node {node}")
             }
             Self::TakeBackup { node } => write!(formatter, "take a backup on node {node}"),
             Self::SaveDelta { node } => write!(formatter, "save a recovery point on node {node}"),

@@ -76,7 +76,9 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
         found.extend(findings(desired, observed, key, host).into_iter().filter_map(|finding| {
             let sentence = format!("{}: {}", desired.label(key), finding.cause.into_drift()?);
             Some(match finding.step {
-                Step::Install { .. } => Symptom::repairable(Kind::Drift, sentence),
+                Step::Install { .. } | Step::Certify { .. } => {
+                    Symptom::repairable(Kind::Drift, sentence)
+                }
                 _ => failing(node, sentence),
             })
         }));

@@ -6,3 +6,4 @@ pub(crate) mod kms;
 pub(crate) mod local_directory;
 pub(crate) mod passphrase;
 pub(crate) mod snapshot;
+pub(crate) mod talos;

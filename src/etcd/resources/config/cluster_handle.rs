@@ -42,6 +42,7 @@ pub(crate) fn identify(
             client_name: text(&cluster.client_name)?,
             members: members(cluster),
             ca_directory: None,
+            talos: None,
         })
     });
     if identified.is_none() {

@@ -19,7 +19,7 @@ use planner::{
 use runtime::diagnostics;
 
 use crate::{
-    backup::{bucket, kms, passphrase},
+    backup::{bucket, kms, passphrase, talos},
     config::{cluster_handle, issuer_handle},
     on_hosts::Read,
 };
@@ -36,7 +36,7 @@ const BLOCKS: [AttributeName; 6] = [
 
 /// Defaults `nodes` to the hosts of all members.
 pub(super) fn complete(config: &Config, planned: &mut Config) {
-    if !config.common.nodes.is_null() {
+    if !config.common.nodes.is_null() || config.talos.known().is_some() {
         return;
     }
     planned.common.nodes = match &planned.issuer {
@@ -64,13 +64,20 @@ pub(super) fn check(config: &Config) -> Problems {
     if let Some(schedule) = config.rehearsal.or_default().schedule.known() {
         problems.extend_in(Config::REHEARSAL, check_schedule(schedule));
     }
-    let (cluster, issuer) = (&config.cluster, &config.issuer);
+    let Config { cluster, issuer, talos, .. } = config;
+    problems.extend(talos::check(talos));
+    problems.extend(config.check_talos());
     // An unknown value may turn out to be null.
-    let is_known = !cluster.is_unknown() && !issuer.is_unknown();
-    if is_known && cluster.is_null() == issuer.is_null() {
-        let detail = "Set exactly one of cluster, such as etcd_cluster.k8s.cluster, and issuer, \
-                      such as etcd_step_ca.main.issuer.";
-        problems.error(Config::CLUSTER, "Exactly one of cluster and issuer is required", detail);
+    let is_known = !cluster.is_unknown() && !issuer.is_unknown() && !talos.is_unknown();
+    let unset = [cluster.is_null(), issuer.is_null(), talos.is_null()];
+    if is_known && unset.into_iter().filter(|is_unset| !is_unset).count() != 1 {
+        let detail = "Set cluster, such as etcd_cluster.k8s.cluster, or issuer, such as \
+                      etcd_step_ca.main.issuer, or add a talos block.";
+        problems.error(
+            Config::CLUSTER,
+            "Exactly one of cluster, issuer and talos is required",
+            detail,
+        );
     }
     // These are write-only, so no state shows whether a value is new.
     let ping = config.ping.or_default();
@@ -240,7 +247,12 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             let keys = ca.nodes.keys().filter_map(|key| NodeKey::parse(key).ok());
             Cluster::of_ca(&ca.issuer, keys)
         }
-        None if cluster.is_null() => None,
+        None if cluster.is_null() => {
+            // `check` reports its problems.
+            let source = config.talos.known().and_then(|talos| talos.read(&mut Problems::new()));
+            let keys = nodes.entries.keys().filter_map(|key| NodeKey::parse(key).ok());
+            source.map(|source| Cluster::of_talos(source, keys))
+        }
         None => cluster_handle::identify(cluster, diagnostics),
     };
     // A first plan does not know the cluster yet.
@@ -276,7 +288,9 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
 fn record_of(config: &Config) -> String {
     let mut record: serde_json::Value = serde_json::from_str(&record(config)).unwrap_or_default();
     let values = config.to_value();
-    for name in BLOCKS.map(AttributeName::as_str) {
+    // The records of other schedules stay as earlier releases wrote them.
+    let blocks = BLOCKS.into_iter().chain(config.talos.known().map(|_| Config::TALOS));
+    for name in blocks.map(AttributeName::as_str) {
         record[name] = json::to_json(values.get(name));
     }
     record.to_string()
@@ -306,6 +320,6 @@ mod tests {
         diagnostics.extend(check(&config));
         let summaries = diagnostics.iter().map(|found| found.summary.as_str());
         let summaries: Vec<_> = summaries.filter(|text| text.contains("cluster")).collect();
-        assert_eq!(summaries, ["Exactly one of cluster and issuer is required"]);
+        assert_eq!(summaries, ["Exactly one of cluster, issuer and talos is required"]);
     }
 }

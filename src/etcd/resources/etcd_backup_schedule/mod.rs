@@ -4,13 +4,14 @@ mod config;
 mod work;
 
 use async_trait::async_trait;
-use host::proto::{FileQuery, ObserveRequest};
+use formats::{backup::talos::credentials, digest::sha256, pki::pem};
+use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use model::{Attr, Problem, Problems};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
         Config, Desired, Step, View, delta_service, needs_other_paths, observed_paths, plan,
-        service, timers, writes_secrets,
+        service, signs_certificate, timers, writes_secrets,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -24,7 +25,7 @@ use runtime::{
 use tf_plugin::provider::Change;
 
 use crate::{
-    backup::access,
+    backup::{access, talos},
     on_hosts::{
         Event, Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe,
         run_steps,
@@ -73,6 +74,9 @@ impl Kind for EtcdBackupSchedule {
     }
 
     fn require_secrets(config: &Config, view: &View) -> Result<(), Problem> {
+        if signs_certificate(view) {
+            talos::authority(&config.talos.or_default())?;
+        }
         if writes_secrets(view) { config::require_secrets(config, view) } else { Ok(()) }
     }
 
@@ -89,7 +93,18 @@ impl Kind for EtcdBackupSchedule {
         let files = observed_paths(desired, key)
             .into_iter()
             .map(|path| FileQuery { content: records.contains(&path), path });
+        let certificates = desired.cluster.talos.iter().map(|talos| {
+            let root = pem::first(pem::CERTIFICATE, &talos.root_pem).unwrap_or_default();
+            let files = credentials(&desired.name);
+            CertificateQuery {
+                path: files.certificate_file,
+                key_path: files.key_file,
+                root_path: files.ca_file,
+                root_fingerprint: sha256(&root),
+            }
+        });
         ObserveRequest {
+            certificates: certificates.collect(),
             files: files.collect(),
             units: timers(desired, key),
             owners: vec![desired.owner()],
@@ -106,6 +121,9 @@ impl Kind for EtcdBackupSchedule {
         diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
+        if signs_certificate(view) {
+            diagnostics.extend(talos::warn_without_key(&config.talos));
+        }
         // Otherwise `check_plan` warns.
         if config.missing_secrets().cause().is_none()
             && writes_secrets(view)
@@ -172,6 +190,7 @@ impl Steps for EtcdBackupSchedule {
     async fn take(job: &Job<'_, Self>, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::Install { node } => work::install(job, node).await,
+            Step::Certify { node } => work::certify(job, node).await,
             Step::TakeBackup { node } => work::run(job, node, &service(&job.desired.name)).await,
             Step::SaveDelta { node } => {
                 work::run(job, node, &delta_service(&job.desired.name)).await

@@ -2,10 +2,16 @@
 
 use std::time::Duration;
 
-use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
+use host::{
+    proto::{
+        Absent, CreateCertificateRequestRequest, EnsureRequest, File, InstallCertificateRequest,
+        Item, control_unit_request::Verb, item,
+    },
+    rpc,
+};
 use planner::{
-    backup::{Encryption, secrets_file},
-    etcd_backup_schedule::{Manifest, installed, timers},
+    backup::{Encryption, secrets_file, talos::credentials},
+    etcd_backup_schedule::{CREDENTIALS_MODE, Manifest, installed, timers},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -13,6 +19,7 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 
 use super::config;
 use crate::{
+    backup::talos,
     etcd_backup_schedule::EtcdBackupSchedule,
     on_hosts::Job,
     remote::requests::{self, control, control_within, ensure, writing},
@@ -91,6 +98,37 @@ async fn secrets(job: &Job<'_, EtcdBackupSchedule>, key: &NodeKey) -> Result<Ite
         ..File::default()
     };
     Ok(Item { item: Some(item::Item::File(file)) })
+}
+
+/// Signs a certificate for the Talos API. Its key stays on the host.
+pub(super) async fn certify(
+    job: &Job<'_, EtcdBackupSchedule>,
+    key: &NodeKey,
+) -> Result<Ensure, HostError> {
+    let (hosts, files) = (&job.target.hosts, credentials(&job.desired.name));
+    let authority = talos::authority(&job.config.talos.or_default())?;
+    let request = CreateCertificateRequestRequest {
+        owner: job.desired.owner(),
+        id: job.desired.id.clone(),
+        key_path: files.key_file,
+        user: "root".to_owned(),
+        group: "root".to_owned(),
+        mode: CREDENTIALS_MODE,
+        ..CreateCertificateRequestRequest::default()
+    };
+    let CreateCertificateRequestRequest { owner, id, key_path, user, group, mode, .. } =
+        request.clone();
+    let created = hosts
+        .call(key, "CreateCertificateRequest", rpc!(create_certificate_request, request))
+        .await?;
+    let signed = authority.sign(&created.csr_pem);
+    let chain_pem =
+        signed.map_err(|error| talos::problem("Cannot sign the certificate", &error))?;
+    let path = files.certificate_file;
+    let request =
+        InstallCertificateRequest { owner, id, path, key_path, chain_pem, user, group, mode };
+    hosts.call(key, "InstallCertificate", rpc!(install_certificate, request)).await?;
+    Ok(Ensure::Updated)
 }
 
 /// Starts the service of a timer and waits for its result.

@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use formats::{
+    backup::talos,
     etcd::member::cluster_of,
     metrics::{CERTIFICATES_FILE, Gauges, REPORT_FILE},
     mutex::held,
@@ -17,7 +18,7 @@ use crate::{
     files::{record, root::Root},
     pki::{ca, x509},
     proto::CertificateFact,
-    state::ledger::{ItemKind, Ledger, Owner, has_extension},
+    state::ledger::{ItemKind, Ledger, Owner, has_extension, schedule_of},
 };
 
 /// The certificate and the issuer file of each of an owner's renewal units.
@@ -46,9 +47,11 @@ pub(crate) fn write_certificates(root: &Root) {
             dry_run::add_last_result(root, &mut fact);
             add_certificate(&mut gauges, name, &fact, has_timer);
         }
+        let for_talos = schedule_of(name).map(|name| talos::credentials(&name).certificate_file);
         for path in owner.items.keys() {
-            // No timer renews the certificates that a takeover has kept.
-            if path.contains("-kept-") && has_extension(path, "crt") {
+            // No timer renews the certificates that a takeover has kept, or those for Talos.
+            let is_kept = path.contains("-kept-") && has_extension(path, "crt");
+            if is_kept || for_talos.as_ref() == Some(path) {
                 add_certificate(&mut gauges, name, &x509::fact(root, path, ""), false);
             }
             let Some(directory) = path.strip_suffix(ca::CONFIGURATION) else { continue };

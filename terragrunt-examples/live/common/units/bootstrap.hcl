@@ -78,4 +78,6 @@ inputs = {
   health_checks    = local.health_checks
   rolling_upgrades = local.rolling_upgrades
   variables_file   = local.variables_file
+
+  backup_secrets_file = "${local.index.secrets_directory}/${local.unit}.tfvars"
 }

@@ -38,6 +38,10 @@ locals {
   destroys        = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
   refuses_destroy = local.is_protected && local.destroys
 
+  # The secrets of the backups are beside those of the etcd units.
+  etcd              = merge(try(read_terragrunt_config("../etcd.hcl").locals, {}), local.overrides.etcd)
+  secrets_directory = lookup(local.etcd, "secrets_directory", "${get_env("HOME", "")}/.config/etcd-secrets")
+
   generating_commands = concat(["init", "output", "show", "state", "validate"], get_terraform_commands_that_need_vars())
 
   registry_mock = {

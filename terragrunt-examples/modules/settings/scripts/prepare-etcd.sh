@@ -1,15 +1,6 @@
 # Rejects files of secrets that other users can read, and sets the variable is_new of an etcd unit.
 # Arguments: the unit's files of secrets, which may be missing.
-for file; do
-  if [ "${file#/}" = "$file" ]; then
-    echo "secrets_directory and ETCD_SECRETS_DIRECTORY must be absolute paths." >&2
-    exit 1
-  fi
-  if [ -e "$file" ] && [ -n "$(find -L "$file" -perm -040 -o -perm -004)" ]; then
-    echo "Other users can read the secrets in $file. Run: chmod 600 $file" >&2
-    exit 1
-  fi
-done
+sh "$(dirname "$0")/check-secrets.sh" "$@" || exit 1
 
 # OpenTofu ignores an input that the module lacks, and the module cannot tell false from the default of these two.
 for name in $(awk 'BEGIN { for (name in ENVIRON) if (sub(/^TF_VAR_/, "", name)) print name }'); do

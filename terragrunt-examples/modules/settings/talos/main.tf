@@ -17,7 +17,7 @@ locals {
   required = ["cluster_name", "cluster_id", "controlplanes", "workers", "proxmox_nodes", "storage_default", "network"]
   switches = ["bgp", "firewall", "health_checks", "rolling_upgrades"]
   supported = concat(local.required, local.switches, [
-    "artifact_overrides", "config_patches", "controlplane_patches", "drain_timeout", "install_disk", "mesh_interface", "nameservers",
+    "artifact_overrides", "backup", "config_patches", "controlplane_patches", "drain_timeout", "install_disk", "mesh_interface", "nameservers",
     "node_overrides", "proxmox_hostnames", "worker_patches",
   ])
   network_required = ["bridge_public", "vlan_public", "public_mtu", "use_sdn"]
@@ -39,7 +39,7 @@ module "merge" {
   source   = "../"
   shared   = { for name, value in local.given.shared : name => value if contains(local.supported, name) }
   own      = local.given.own
-  replaced = ["artifact_overrides", "node_overrides"]
+  replaced = ["artifact_overrides", "node_overrides", "nodes"]
 }
 
 output "variables" {

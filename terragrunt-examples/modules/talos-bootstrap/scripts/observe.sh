@@ -34,7 +34,12 @@ jq --slurp --slurpfile variables "$VARIABLES_FILE" '
       unchanged: [$all[] | select(.name == "update" and is_unchanged).index_key],
       machines: [$all[] | select(.type == "terraform_data" and .name == "machine") | {key: .index_key, value: .attributes.input.value}] | from_entries,
       waits: [$all[] | select(.name == "new_nodes").attributes.triggers_replace.value][0],
-      rollout: [$all[] | select(.name == "rollout") | {has_failed: (.status == "tainted"), number: .attributes.triggers_replace.value}][0]
+      snapshots: [$all[] | select(.name == "snapshot").attributes.triggers_replace.value][0],
+      cli: env.TG_CTX_TF_PATH,
+      rollout: [
+        ($all[] | select(.name == "rollout") | {has_failed: (.status == "tainted"), is_recorded: true, number: .attributes.triggers_replace.value}),
+        ($all[] | select(.name == "snapshot" and .status == "tainted").attributes.input.value.last_rollout)
+      ][0]
     },
     applied_configurations: (by_node("node"; .attributes.machine_configuration_input) + by_node("update"; .attributes.machine_configuration_input))
   }' "$work/state" >"$work/state.json" || exit 1

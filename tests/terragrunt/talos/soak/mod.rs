@@ -1,5 +1,6 @@
 //! Slow scenarios of a Talos cluster. `cargo lab soak` runs them.
 
+mod backups;
 mod bgp;
 mod drift;
 mod interruptions;

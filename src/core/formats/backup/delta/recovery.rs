@@ -79,6 +79,12 @@ pub enum Unavailable {
     )]
     SeveralClusters(Vec<String>),
     #[error(
+        "this Talos cluster may have been bootstrapped without its data, so the backups with \
+         \"empty\" in their names may lack it: set from to the backup that you want. One for each \
+         history, newest first: {}", .0.join(", ")
+    )]
+    Emptied(Vec<String>),
+    #[error(
         "the target is outside every recovery window of this cluster and its ancestors. Only \
          another cluster with this name has it, which may be a copy. To restore its data, set from \
          to the backup that you want: {}", .0.join(", ")

@@ -116,6 +116,7 @@ impl Action for SnapshotAction {
                     argument::attribute([(Cluster::CLUSTER.as_str(), attribute.ty.clone())]);
             }
         }
+        block.blocks.retain(|nested| nested.name != Config::TALOS.as_str());
         hide_secrets(block);
         schema
     }

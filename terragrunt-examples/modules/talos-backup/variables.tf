@@ -1,0 +1,31 @@
+variable "talos" {
+  description = "The cluster's name, the addresses of its control planes, and machine.ca.crt of their configuration."
+  type        = object({ name = string, endpoints = list(string), ca_certificate = string })
+}
+
+variable "ca_key" {
+  description = "machine.ca.key of a control plane's configuration."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup" {
+  description = "Arguments and blocks of etcd_backup_schedule. If null, no backups are scheduled."
+  type        = any
+  default     = null
+}
+
+variable "backup_secrets" {
+  description = "The write-only arguments of backup by path, such as \"s3.secret_access_key\". Set backup.secrets_version with them."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
+variable "settings" {
+  description = "The shared and the cluster's own [settings](../settings), whole. The module refuses their mistakes, and reads backup."
+  type        = any
+  default     = null
+}

@@ -1,0 +1,242 @@
+//! The guide to backups, on real Talos with a backup host and a bucket.
+
+use std::{error::Error, fs};
+
+use lab::{
+    Family, Home, HostSpec, Release,
+    bucket::{self, Bucket},
+    peers::program::Program,
+};
+use tests::{Outcome, Run, Site, cluster::until, page, workdir};
+
+use crate::{
+    talos::{
+        APPLY, BOOTSTRAP, CLUSTER, CONFIG, FILE, PLAN, add,
+        cluster::{Cluster, WORKER},
+        expect_refusal,
+    },
+    tree::Tree,
+};
+
+const GUIDE: &str = "docs/guides/talos-backups.md";
+const BACKUP: &str = "clusters/cluster-102/backup";
+const CREDENTIALS: &str = "/etc/etcd-node/secrets/backup-luna.talos";
+const SECRETS: &str = "~/.config/etcd-secrets/cluster-102.tfvars";
+
+struct BackedUp {
+    cluster: Cluster,
+    bucket: Bucket,
+    site: Site,
+}
+
+impl BackedUp {
+    fn create(name: &str, controlplanes: u8) -> Result<Self, Box<dyn Error>> {
+        let site = Site::new(name, vec![HostSpec::new(Release::Bookworm)])?;
+        let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
+        let mut cluster = Cluster::boot(Tree::new()?, controlplanes)?;
+        cluster.site().connect(&site.lab)?;
+        let (tree, host) = (&mut cluster.tree, &site.hosts()[0]);
+        tree.log_in(host);
+        tree.set("TALOSCONFIG", &tree.live("talosconfig").display().to_string());
+
+        let keygen = Program::newest("age")?.ensure(&Home::open()?)?.join("age-keygen");
+        let key = tree.shell("", &format!("{} -o ~/identity.txt", keygen.display()))?.text;
+        let recipient = key.split_whitespace().find(|word| word.starts_with("age1"));
+        let blocks = page::code(GUIDE, "Turn backups on", "hcl")?;
+        let settings = blocks[0]
+            .replace("10.0.1.20", &host.address().to_string())
+            .replace("age1...", recipient.ok_or("a public key")?)
+            .replace("acme-etcd", bucket.name())
+            .replace("eu-central-1", &format!("us-east-1\", endpoint = \"{}", bucket.endpoint()))
+            .replace("upload", bucket::KEY);
+        fs::write(tree.live("common/clusters.hcl"), format!("locals {{\n{settings}\n}}\n"))?;
+        let secrets = blocks[1].replace("...", bucket::SECRET);
+        let write = format!("echo '{secrets}' | install -D -m 600 /dev/stdin {SECRETS}");
+        tree.shell("", &write)?.expect_ok();
+
+        cluster.apply()?.expect_ok();
+        assert_eq!(cluster.voters()?, usize::from(controlplanes));
+        cluster.tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+        Ok(Self { cluster, bucket, site })
+    }
+
+    fn on_host(&self, commands: &str) -> Result<String, Box<dyn Error>> {
+        Ok(self.site.hosts()[0].root_text(&["sh", "-ec", commands])?)
+    }
+
+    fn backups(&self) -> Vec<String> {
+        let mut keys = self.bucket.client().keys().expect("a listing");
+        keys.retain(|key| key.contains(".json"));
+        keys.sort();
+        keys
+    }
+
+    /// Writes a key, and waits for a backup that the timer has started afterwards.
+    fn write(&self, node: u8, key: &str) -> Outcome {
+        self.cluster.site().etcd_shell(node, &format!("etcdctl put /test/{key} 1"))?;
+        self.on_host("systemctl stop etcd-backup-luna.service")?;
+        let before = self.backups();
+        // One wait is shorter than the timer's interval and a run.
+        let wait = || until("the timer has taken a backup", || self.backups() != before);
+        wait().or_else(|_| wait())?;
+        let is_idle = "systemctl show -P ActiveState etcd-backup-luna.service | grep -x inactive";
+        until("the run has ended", || self.on_host(is_idle).is_ok())
+    }
+
+    fn run(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
+        let commands = commands.replace("terragrunt apply", "terragrunt apply -auto-approve");
+        fs::write(self.cluster.tree.live("guide.sh"), commands)?;
+        self.cluster.tree.shell(CLUSTER, "timeout 600 sh -e ../../guide.sh")
+    }
+
+    fn download(&self, flags: &str) -> Result<Run, Box<dyn Error>> {
+        let binary = workdir::provider(&Home::open()?)?.binary;
+        let command = page::code(GUIDE, "Recover the cluster", "shell")?[0]
+            .replace("terraform-provider-etcd", &binary.display().to_string())
+            .replace("acme-etcd", self.bucket.name())
+            .replace(
+                "eu-central-1",
+                &format!("us-east-1 --endpoint {} {flags}", self.bucket.endpoint()),
+            );
+        let (key, secret) = (bucket::KEY, bucket::SECRET);
+        self.run(&format!("AWS_ACCESS_KEY_ID={key} AWS_SECRET_ACCESS_KEY={secret} {command}"))
+    }
+
+    fn recreate_control_planes(&self, machine_id: &str) -> Outcome {
+        for node in [11, 12, 13] {
+            self.cluster.site().wipe(node)?;
+            self.cluster.site().start(node)?;
+        }
+        self.cluster
+            .pretend_machines(|node| if node == WORKER { "false" } else { machine_id }.to_owned())
+    }
+
+    /// Returns the keys of the recovered cluster.
+    fn recover(&self) -> Result<Vec<String>, Box<dyn Error>> {
+        let blocks = page::code(GUIDE, "Recover the cluster", "shell")?;
+        self.run(&format!("({}) &\n{}\nwait $!", blocks[1], blocks[2]))?.expect_ok();
+        assert_eq!(self.cluster.voters()?, 3);
+        let keys = self.cluster.site().etcd_shell(13, "etcdctl get --prefix --keys-only /test/")?;
+        Ok(keys.split_whitespace().map(str::to_owned).collect())
+    }
+}
+
+#[test]
+fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcome {
+    let scene = BackedUp::create("talos-recovery", 3)?;
+    let tree = &scene.cluster.tree;
+    scene.run(&page::code(GUIDE, "Keep the cluster's secrets", "shell")?[0])?.expect_ok();
+    add(tree, "backup = { schedule = \"1m\" }")?;
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    scene.cluster.site().stop(12)?;
+    until("the others have a leader", || {
+        scene.cluster.site().etcd_shell(11, "etcdctl get a").is_ok()
+    })?;
+    scene.write(11, "first")?;
+
+    scene.recreate_control_planes("second")?;
+    scene.download("")?.expect_ok();
+    assert_eq!(scene.recover()?, ["/test/first"]);
+    scene.write(11, "second")?;
+    scene.download("")?.expect_output("r2-luna.db.age");
+
+    scene.recreate_control_planes("empty")?;
+    let with_data = scene.backups();
+    scene
+        .run("rm ~/luna.db; cd bootstrap; terragrunt apply -replace=talos_machine_bootstrap.this")?
+        .expect_ok();
+    scene.write(11, "unwanted")?;
+    assert!(scene.backups().starts_with(&with_data));
+    tree.terragrunt(BACKUP, PLAN)?.expect_output("as after an empty bootstrap");
+    let refused = scene.download("")?;
+    let choice = refused.text.split([' ', ',', '\n']).find(|word| word.contains("r2-luna"));
+    assert!(!refused.is_ok(), "{refused}");
+    scene.download(&format!("--from {}", choice.ok_or("the backup with data")?))?.expect_ok();
+
+    // This time, the state is lost too.
+    scene.recreate_control_planes("third")?;
+    for unit in [CONFIG, BOOTSTRAP] {
+        fs::remove_file(tree.state(unit))?;
+    }
+    let import = "cd config; terragrunt import talos_machine_secrets.this ~/luna-secrets.yaml
+        terragrunt apply; cd ../bootstrap
+        terragrunt import talos_machine_bootstrap.this machine_bootstrap";
+    scene.run(import)?.expect_ok();
+    assert_eq!(scene.recover()?, ["/test/first", "/test/second"]);
+    scene.write(11, "third")?;
+    scene.download("")?.expect_output("r4-luna.db.age");
+    let plan = tree.terragrunt(BACKUP, PLAN)?;
+    assert!(plan.is_ok() && !plan.text.contains("Warning"), "{plan}");
+    Ok(())
+}
+
+#[test]
+fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
+    let scene = BackedUp::create("talos-certificate", 1)?;
+    let tree = &scene.cluster.tree;
+    let files = format!("{}{CREDENTIALS}", scene.site.hosts()[0].root_directory().display());
+    let as_host = |arguments: &str| {
+        let node = "-e fd00:102::11 -n fd00:102::11";
+        scene.run(&format!("talosctl --talosconfig ~/host --context host {node} {arguments}"))
+    };
+    as_host(&format!("config add host --ca {files}-ca.crt --crt {files}.crt --key {files}.key"))?
+        .expect_ok();
+    as_host("etcd members")?.expect_ok();
+    for call in [
+        "get machineconfig",
+        "read /system/state/config.yaml",
+        "apply-config --file ../../guide.sh",
+        "config new ~/admin",
+        "etcd leave",
+    ] {
+        expect_refusal(&as_host(call)?, "not authorized");
+    }
+    let state: serde_json::Value = serde_json::from_slice(&fs::read(tree.state(CONFIG))?)?;
+    let pointer = "/instances/0/attributes/machine_secrets/certs/os/key";
+    let mut resources = state["resources"].as_array().into_iter().flatten();
+    let key = resources.find_map(|found| found.pointer(pointer)?.as_str()).ok_or("the CA's key")?;
+    assert!(!fs::read_to_string(tree.state(BACKUP))?.contains(key));
+    let stored = scene.on_host("find /etc/etcd-node /var/lib/etcd-node -type f -exec cat {} +")?;
+    assert!(!stored.contains(key) && stored.contains("etcd_node_certificate_expiry_timestamp"));
+
+    scene.on_host(&format!("rm {CREDENTIALS}.key"))?;
+    tree.terragrunt(BACKUP, APPLY)?.expect_output("issue a certificate for the Talos API");
+    scene.on_host("/opt/etcd-node/current/etcd-node backup luna --now")?;
+    tree.terragrunt(BACKUP, PLAN)?.expect_ok();
+
+    add(tree, "backup = null")?;
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    assert_eq!(scene.on_host("find /etc -name '*backup-luna*'")?, "");
+    assert!(scene.backups().len() >= 2);
+    Ok(())
+}
+
+#[test]
+fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
+    let scene = BackedUp::create("talos-upgrade", 1)?;
+    let (cluster, tree) = (&scene.cluster, &scene.cluster.tree);
+    let snapshots = || scene.backups().iter().filter(|key| key.contains("-snapshot")).count();
+    tree.pretend_versions("v1.11.5", "1.31.5")?;
+    cluster.apply()?.expect_ok();
+    assert_eq!(snapshots(), 1);
+
+    let broken = "backup = { s3 = { access_key_id = \"revoked\" } }";
+    add(tree, &format!("rolling_upgrades = true\n{broken}"))?;
+    tree.pretend_versions("v1.11.5", "1.31.4")?;
+    cluster.apply()?.expect_ok();
+    cluster.talosctl(11, "get kubeletspec -o yaml")?.expect_output("kubelet:v1.31.4");
+
+    cluster.site().wipe(WORKER)?;
+    cluster.site().start(WORKER)?;
+    cluster.pretend_vms(Some(WORKER))?;
+    tree.pretend_versions("v1.11.6", "1.31.4")?;
+    expect_refusal(&cluster.apply()?, "-var skip_snapshot=true");
+    until("the new VM is configured", || {
+        cluster.talosctl(WORKER, "get kubeletspec").is_ok_and(|run| run.is_ok())
+    })?;
+    assert_eq!(cluster.reboots()?, [0_u8; 0]);
+    scene.run("cd bootstrap; terragrunt apply -var skip_snapshot=true")?.expect_ok();
+    assert_eq!((cluster.reboots()?.len(), snapshots()), (2, 1));
+    tree.edit(FILE, broken, "")?;
+    cluster.expect_settled()
+}
