@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 pub(crate) const MARK: &str = "sources ";
 
 /// The crates under `src/` that the helper is built from.
-const CRATES: [&str; 9] = [
+const CRATES: [&str; 10] = [
     "core/dns",
     "core/formats",
     "core/input",
@@ -23,6 +23,7 @@ const CRATES: [&str; 9] = [
     "core/provisioner",
     "core/secret",
     "core/store",
+    "core/talos",
     "core/trust",
 ];
 

@@ -61,6 +61,7 @@ impl Call<'_> {
             ("GET", ["version"]) => Ok(self.version()),
             ("GET", ["access", "permissions"]) => self.permissions(subject),
             ("GET", ["nodes"]) => Ok(Reply::data(self.nodes())),
+            ("GET", ["pools"]) => Ok(Reply::data(json!([]))),
             ("GET", ["cluster", "status"]) => Ok(Reply::data(self.cluster_status())),
             ("GET", ["cluster", "resources"]) => Ok(Reply::data(self.resources(subject))),
             (_, ["cluster", "firewall", rest @ ..]) => firewall::answer(&self, subject, rest),

@@ -68,6 +68,7 @@ pub(crate) fn answer(call: &Call<'_>, subject: &Subject, node: &str, rest: &[&st
             vm.configure(id, query);
             task("qmconfig", id)
         }
+        ("PUT", ["cloudinit"]) => Ok(Reply::data(Value::Null)),
         ("PUT", ["resize"]) => {
             let disk = parameters::required(query, "disk")?;
             let size = format!("size={}", parameters::required(query, "size")?);
@@ -118,7 +119,7 @@ fn allocate(id: &str, name: &str, text: &str) -> Value {
     let drive = text.strip_prefix("file=").unwrap_or(text);
     let (file, options) = drive.split_at(drive.find(',').unwrap_or(drive.len()));
     json!(match file.split_once(':') {
-        Some((storage, "cloudinit")) => format!("{storage}:vm-{id}-cloudinit{options}"),
+        Some((storage, "cloudinit")) => format!("{storage}:vm-{id}-cloudinit,media=cdrom"),
         Some((storage, size)) if size.parse::<u32>().is_ok() => {
             format!("{storage}:vm-{id}-disk-{name}{options},size={size}G")
         }

@@ -32,19 +32,19 @@ module "no_mocks" {
 resource "etcd_backup_schedule" "this" {
   count = local.backup == null || local.is_mocked ? 0 : 1
 
-  name = try(local.backup.name, var.talos.name)
-  nodes = try(local.backup.nodes, null)
-  enabled = try(local.backup.enabled, null)
-  schedule = try(local.backup.schedule, null)
-  recipients = try(local.backup.recipients, null)
-  kms_key_id = try(local.backup.kms_key_id, null)
-  kms_region = try(local.backup.kms_region, null)
-  kms_endpoint = try(local.backup.kms_endpoint, null)
-  compression = try(local.backup.compression, "zstd")
-  directory = try(local.backup.directory, null)
-  secrets_version = try(local.backup.secrets_version, null)
+  name               = try(local.backup.name, var.talos.name)
+  nodes              = try(local.backup.nodes, null)
+  enabled            = try(local.backup.enabled, null)
+  schedule           = try(local.backup.schedule, null)
+  recipients         = try(local.backup.recipients, null)
+  kms_key_id         = try(local.backup.kms_key_id, null)
+  kms_region         = try(local.backup.kms_region, null)
+  kms_endpoint       = try(local.backup.kms_endpoint, null)
+  compression        = try(local.backup.compression, "zstd")
+  directory          = try(local.backup.directory, null)
+  secrets_version    = try(local.backup.secrets_version, null)
   forget_unreachable = try(local.backup.forget_unreachable, null)
-  read_only_user = try(local.backup.read_only_user, null)
+  read_only_user     = try(local.backup.read_only_user, null)
 
   # Removing a schedule deletes no backup.
   deletion_protection = try(local.backup.deletion_protection, false)
@@ -106,8 +106,8 @@ resource "etcd_backup_schedule" "this" {
   dynamic "ping" {
     for_each = try(local.backup.ping[*], [])
     content {
-      success_url   = lookup(var.backup_secrets, "ping.success_url", null)
-      failure_url   = lookup(var.backup_secrets, "ping.failure_url", null)
+      success_url = lookup(var.backup_secrets, "ping.success_url", null)
+      failure_url = lookup(var.backup_secrets, "ping.failure_url", null)
     }
   }
 

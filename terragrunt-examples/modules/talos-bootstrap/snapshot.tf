@@ -12,7 +12,7 @@ locals {
   ]
   raises_kubernetes = try(sort(local.api_servers)[0] != local.api_servers[1], false)
 
-  upgraded = [for step in local.steps : step.name if !step.is_revert && contains(local.upgrades[*].name, step.name)]
+  upgraded       = [for step in local.steps : step.name if !step.is_revert && contains(local.upgrades[*].name, step.name)]
   is_upgrading   = var.rolling_upgrades ? length(local.upgraded) > 0 : local.raises_kubernetes
   takes_snapshot = local.is_upgrading && local.backup != null && !var.skip_snapshot
   snapshots      = var.observation.snapshots + (local.takes_snapshot ? 1 : 0)

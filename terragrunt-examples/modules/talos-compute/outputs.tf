@@ -22,7 +22,7 @@ output "nodes" {
       vm_id        = proxmox_virtual_environment_vm.node[name].vm_id
       public_ipv6  = local.network.ipv6 ? node.public_ipv6 : null
       public_ipv4  = node.public_ipv4
-    }
+    } if contains(keys(local.vms), name) # The VMs are imported one at a time.
   }
 }
 

@@ -113,7 +113,7 @@ mod soak {
         let before = ids()?;
         vms.proxmox.stop_node("pve03");
         vms.proxmox.move_vms("pve03", "pve02");
-        let commands = page::code(GUIDE, "A Proxmox host is dead", "shell")?.concat();
+        let commands = page::code(GUIDE, "### A Proxmox host is dead", "shell")?.concat();
         let commands = commands.replace("terragrunt apply", "terragrunt apply -auto-approve");
         vms.tree.shell(COMPUTE, &format!("set -e\n{commands}"))?.expect_ok();
         vms.tree.terragrunt(COMPUTE, PLAN)?.expect_ok();
@@ -128,8 +128,8 @@ mod soak {
             let vms = Vms::create(Tree::of_release("0.5.0")?, ON)?;
             let (before, current) = (vms.proxmox.vms(), Tree::new()?);
             replace(&vms.tree.module(""), &current.module(""))?;
-            if is_whole_tree {
-                replace(&vms.tree.live("common"), &current.live("common"))?;
+            for directory in ["common", "artifacts"].into_iter().filter(|_| is_whole_tree) {
+                replace(&vms.tree.live(directory), &current.live(directory))?;
             }
             vms.tree.terragrunt(COMPUTE, &["init"])?.expect_ok();
             vms.tree.terragrunt(COMPUTE, if is_whole_tree { PLAN } else { APPLY })?.expect_ok();

@@ -17,11 +17,11 @@ variable "machine_configuration" {
 }
 
 resource "etcd_snapshot" "this" {
-  recipients = try(var.backup.recipients, null)
-  kms_key_id = try(var.backup.kms_key_id, null)
-  kms_region = try(var.backup.kms_region, null)
+  recipients   = try(var.backup.recipients, null)
+  kms_key_id   = try(var.backup.kms_key_id, null)
+  kms_region   = try(var.backup.kms_region, null)
   kms_endpoint = try(var.backup.kms_endpoint, null)
-  compression = try(var.backup.compression, "zstd")
+  compression  = try(var.backup.compression, "zstd")
 
   talos {
     name           = var.talos.name

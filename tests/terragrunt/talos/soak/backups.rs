@@ -20,7 +20,7 @@ use crate::{
 
 const GUIDE: &str = "docs/guides/talos-backups.md";
 const BACKUP: &str = "clusters/cluster-102/backup";
-const CREDENTIALS: &str = "/etc/etcd-node/secrets/backup-luna.talos";
+const KEY: &str = "/etc/etcd-node/secrets/backup-luna.talos.key";
 const SECRETS: &str = "~/.config/etcd-secrets/cluster-102.tfvars";
 
 struct BackedUp {
@@ -42,7 +42,7 @@ impl BackedUp {
         let keygen = Program::newest("age")?.ensure(&Home::open()?)?.join("age-keygen");
         let key = tree.shell("", &format!("{} -o ~/identity.txt", keygen.display()))?.text;
         let recipient = key.split_whitespace().find(|word| word.starts_with("age1"));
-        let blocks = page::code(GUIDE, "Turn backups on", "hcl")?;
+        let blocks = page::code(GUIDE, "## Turn backups on", "hcl")?;
         let settings = blocks[0]
             .replace("10.0.1.20", &host.address().to_string())
             .replace("age1...", recipient.ok_or("a public key")?)
@@ -91,7 +91,7 @@ impl BackedUp {
 
     fn download(&self, flags: &str) -> Result<Run, Box<dyn Error>> {
         let binary = workdir::provider(&Home::open()?)?.binary;
-        let command = page::code(GUIDE, "Recover the cluster", "shell")?[0]
+        let command = page::code(GUIDE, "## Recover the cluster", "shell")?[0]
             .replace("terraform-provider-etcd", &binary.display().to_string())
             .replace("acme-etcd", self.bucket.name())
             .replace(
@@ -113,7 +113,7 @@ impl BackedUp {
 
     /// Returns the keys of the recovered cluster.
     fn recover(&self) -> Result<Vec<String>, Box<dyn Error>> {
-        let blocks = page::code(GUIDE, "Recover the cluster", "shell")?;
+        let blocks = page::code(GUIDE, "## Recover the cluster", "shell")?;
         self.run(&format!("({}) &\n{}\nwait $!", blocks[1], blocks[2]))?.expect_ok();
         assert_eq!(self.cluster.voters()?, 3);
         let keys = self.cluster.site().etcd_shell(13, "etcdctl get --prefix --keys-only /test/")?;
@@ -125,7 +125,7 @@ impl BackedUp {
 fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcome {
     let scene = BackedUp::create("talos-recovery", 3)?;
     let tree = &scene.cluster.tree;
-    scene.run(&page::code(GUIDE, "Keep the cluster's secrets", "shell")?[0])?.expect_ok();
+    scene.run(&page::code(GUIDE, "## Keep the cluster's secrets", "shell")?[0])?.expect_ok();
     add(tree, "backup = { schedule = \"1m\" }")?;
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
     scene.cluster.site().stop(12)?;
@@ -174,12 +174,13 @@ fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcom
 fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
     let scene = BackedUp::create("talos-certificate", 1)?;
     let tree = &scene.cluster.tree;
-    let files = format!("{}{CREDENTIALS}", scene.site.hosts()[0].root_directory().display());
+    let root = scene.site.hosts()[0].root_directory().display().to_string();
+    let files = format!("{root}/etc/etcd-node/backup-luna.talos");
     let as_host = |arguments: &str| {
         let node = "-e fd00:102::11 -n fd00:102::11";
         scene.run(&format!("talosctl --talosconfig ~/host --context host {node} {arguments}"))
     };
-    as_host(&format!("config add host --ca {files}-ca.crt --crt {files}.crt --key {files}.key"))?
+    as_host(&format!("config add host --ca {files}-ca.crt --crt {files}.crt --key {root}{KEY}"))?
         .expect_ok();
     as_host("etcd members")?.expect_ok();
     for call in [
@@ -199,7 +200,7 @@ fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
     let stored = scene.on_host("find /etc/etcd-node /var/lib/etcd-node -type f -exec cat {} +")?;
     assert!(!stored.contains(key) && stored.contains("etcd_node_certificate_expiry_timestamp"));
 
-    scene.on_host(&format!("rm {CREDENTIALS}.key"))?;
+    scene.on_host(&format!("rm {KEY}"))?;
     tree.terragrunt(BACKUP, APPLY)?.expect_output("issue a certificate for the Talos API");
     scene.on_host("/opt/etcd-node/current/etcd-node backup luna --now")?;
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();

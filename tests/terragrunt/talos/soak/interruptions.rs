@@ -116,10 +116,11 @@ fn expect_no_change_after(release: &str, mode: &str) -> Outcome {
     let versions = "common/versions.hcl";
     fs::copy(tree.live(versions), current.live(versions))?;
     // First only the modules, as with a new `ref`.
-    for (from, to) in
-        [(current.module(""), tree.module("")), (current.live("common"), tree.live("common"))]
-    {
-        replace(&to, &from)?;
+    replace(&tree.module(""), &current.module(""))?;
+    for directories in [&[][..], &["common", "artifacts"]] {
+        for directory in directories {
+            replace(&tree.live(directory), &current.live(directory))?;
+        }
         for unit in [CONFIG, BOOTSTRAP] {
             tree.terragrunt(unit, &["init"])?.expect_ok();
             let plan = tree.terragrunt(unit, PLAN)?;

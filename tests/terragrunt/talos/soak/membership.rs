@@ -52,7 +52,8 @@ fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
 fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
     let mut cluster = Cluster::boot(Tree::new()?, 1)?;
     cluster.apply()?.expect_ok();
-    let member = cluster.talosctl(11, "etcd members")?.text;
+    cluster.site().etcd_shell(11, "etcdctl put /test kept")?;
+    assert_eq!(cluster.voters()?, 1);
     let talosconfig = cluster.tree.live("talosconfig");
     cluster.tree.set("TALOSCONFIG", &talosconfig.display().to_string());
     let tree = &cluster.tree;
@@ -66,7 +67,7 @@ fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
     let moved = "controlplane_patches = [jsonencode({ cluster = { etcd = { advertisedSubnets = \
                  [\"10.9.0.0/24\"] } } })]";
     add(tree, moved)?;
-    let commands = page::code(GUIDE, "Adopt a running cluster", "shell")?.concat();
+    let commands = page::code(GUIDE, "### Adopt a running cluster", "shell")?.concat();
     let commands = commands.replace("terragrunt apply", "terragrunt apply -auto-approve");
     let refused = tree.shell(CLUSTER, &format!("set -e\n{commands}"))?;
     expect_refusal(&refused, "because it differs in cluster.etcd.advertisedSubnets");
@@ -77,6 +78,6 @@ fn a_running_cluster_is_adopted_one_node_at_a_time() -> Outcome {
     add(tree, "rolling_upgrades = true")?;
     cluster.apply()?.expect_ok();
     assert_eq!(cluster.reboots()?, [11, WORKER]);
-    assert_eq!(cluster.talosctl(11, "etcd members")?.text, member);
+    assert!(cluster.site().etcd_shell(11, "etcdctl get /test")?.contains("kept"));
     cluster.expect_settled()
 }

@@ -66,8 +66,12 @@ pub fn der(given: &str, label: &str) -> Option<Vec<u8>> {
 
 /// The files with which a schedule's host logs in.
 pub fn credentials(schedule: &Name) -> super::Tls {
-    let path = |end| format!("/etc/etcd-node/secrets/backup-{schedule}.talos{end}");
-    super::Tls { ca_file: path("-ca.crt"), certificate_file: path(".crt"), key_file: path(".key") }
+    let path = |folder, end| format!("/etc/etcd-node/{folder}backup-{schedule}.talos{end}");
+    super::Tls {
+        ca_file: path("", "-ca.crt"),
+        certificate_file: path("", ".crt"),
+        key_file: path("secrets/", ".key"),
+    }
 }
 
 #[cfg(test)]
