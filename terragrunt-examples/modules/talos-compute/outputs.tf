@@ -10,7 +10,7 @@ output "kubernetes_version" {
 
 output "talos_image_file_ids" {
   description = "Boot image for new VMs, by Proxmox node."
-  value       = local.cluster.talos_image_file_ids
+  value       = tomap(local.cluster.talos_image_file_ids)
 }
 
 output "nodes" {

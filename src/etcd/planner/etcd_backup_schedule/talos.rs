@@ -8,7 +8,7 @@ use crate::{
     config::common::Common,
     host::rendered_file::RenderedFile,
     lifecycle::finding::{self, Cause},
-    observation::facts::{CheckResult, HostFacts},
+    observation::facts::HostFacts,
     timestamp::rfc3339,
 };
 
@@ -63,7 +63,7 @@ pub(super) fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> 
     let fault = match host.certificates.get(&path).filter(|fact| fact.present) {
         None => "is missing".to_owned(),
         Some(fact) if !fact.key_matches => "is invalid, or lacks its key".to_owned(),
-        Some(fact) if fact.chain != CheckResult::Passed => "is from another CA".to_owned(),
+        Some(fact) if fact.chain.has_failed() => "is from another CA".to_owned(),
         Some(fact) if fact.key_mode & 0o077 != 0 || fact.key_user != "root" => {
             "has a key that is not private to root".to_owned()
         }
@@ -102,7 +102,6 @@ mod tests {
             let fact = CertificateFact {
                 present: true,
                 key_matches: true,
-                chain: CheckResult::Passed,
                 key_user: "root".to_owned(),
                 not_after_ms: host.now_ms + days * 86_400_000,
                 ..CertificateFact::default()
