@@ -115,6 +115,7 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
             [format!("{cluster}/compute"), format!("{cluster}/config")]
         );
     }
+    assert!(!units.values().flatten().any(|dependency| dependency.ends_with("/backup")));
     for cluster in ["etcd/k8s", "etcd/events", "etcd/config"] {
         assert_eq!(needs(cluster), ["etcd/ca"]);
     }
@@ -138,7 +139,7 @@ fn artifacts_know_no_cluster() -> Outcome {
 #[test]
 fn every_unit_of_a_kind_is_the_same_text() -> Outcome {
     let tree = Tree::new()?;
-    for unit in ["compute", "config", "bootstrap"] {
+    for unit in ["compute", "config", "bootstrap", "backup"] {
         let texts = CLUSTERS
             .iter()
             .map(|(id, _, _)| {

@@ -62,6 +62,7 @@ const KINDS: &[(Kind, &str)] = &[
     (Other, "repository artifact_repository image imager base_installer extension_images tag oci"),
     (Other, "installer_image installer_image_digest source.sha256 insecure"),
     (Other, "certificate private_key known_hosts host_key identity import_key"),
+    (Other, "talos.endpoints talos.ca_certificate talos.ca_key"),
     // Files, secrets and hosts that are judged when they are used.
     (Other, "directory path cache sha256sums local_file ca_file config_file certificate_file"),
     (Other, "key_file known_hosts_file private_key_file import_certificate_file import_key_file"),

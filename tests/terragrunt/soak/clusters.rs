@@ -47,7 +47,7 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     let before = (shared("images")?, shared("registry")?);
     let plan = tree.all("clusters/cluster-104", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_output("Run Summary 3 units");
+    plan.expect_output("Run Summary 4 units");
     plan.expect_output("0 to change, 0 to destroy");
     plan.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
     for address in ["fd00:104::11/64", "10.0.104.21/24", "vnet104", "cerescp01", "cereswk03"] {
@@ -97,7 +97,7 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     let plan = tree.all("clusters", &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
     plan.expect_output(&all);
-    for count in ["12 units", "Succeeded 6", "Failed 2", "Early Exits 4"] {
+    for count in ["16 units", "Succeeded 8", "Failed 2", "Early Exits 6"] {
         plan.expect_output(count);
     }
     // Running a single unit does not bypass the check, and nothing is created.

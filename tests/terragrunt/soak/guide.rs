@@ -26,8 +26,8 @@ fn everything_plans_before_anything_exists() -> Outcome {
     let run = tree.shell("", &commands(3)?)?;
     run.expect_ok();
     // Networks, artifacts and clusters; the extension is off.
-    run.expect_output("Run Summary 14 units");
-    run.expect_output("Succeeded 13");
+    run.expect_output("Run Summary 17 units");
+    run.expect_output("Succeeded 16");
     run.expect_output("Excluded 1");
     run.expect_output("terraform_data.mock");
     assert_eq!(files(&tree.live(".state"))?, Vec::<String>::new());
@@ -50,7 +50,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let first = works.tree.shell("", &commands)?;
     first.expect_ok();
     // Every change: artifacts and all clusters. Then the artifacts, then each cluster by itself.
-    for (units, succeeded) in [("12", "11"), ("3", "2"), ("3", "3")] {
+    for (units, succeeded) in [("15", "14"), ("3", "2"), ("4", "4")] {
         first.expect_output(&format!("Run Summary {units} units"));
         first.expect_output(&format!("Succeeded {succeeded}"));
     }

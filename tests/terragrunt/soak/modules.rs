@@ -54,6 +54,7 @@ modules! {
     proxmox_sdn: "proxmox-sdn",
     proxmox_vnets: "proxmox-vnets",
     settings: "settings",
+    talos_backup: "talos-backup",
     talos_bootstrap: "talos-bootstrap",
     talos_compute: "talos-compute",
     talos_config: "talos-config",

@@ -22,13 +22,13 @@ fn expect_units(run: &Run, count: usize) {
 fn clusters_plan_before_anything_exists() -> Outcome {
     let tree = Tree::new()?;
     for command in ["init", "validate", "plan"] {
-        expect_units(&tree.all("clusters", &[command, "-no-color"])?, 9);
+        expect_units(&tree.all("clusters", &[command, "-no-color"])?, 12);
     }
     let plan = tree.all("clusters/cluster-101", &["plan", "-no-color"])?;
     plan.expect_output("mock-talos-image.iso");
     plan.expect_output("terraform_data.mock");
     // Nothing exists, and nothing blocks a destroy.
-    expect_units(&tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?, 9);
+    expect_units(&tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?, 12);
     Ok(())
 }
 
@@ -75,7 +75,7 @@ fn a_cluster_can_be_destroyed_after_its_images_are_deleted() -> Outcome {
     tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?.expect_ok();
     fs::remove_dir_all(tree.live(".state/artifacts"))?;
     let destroy = tree.all("clusters/cluster-103", &["destroy", "-no-color"])?;
-    expect_units(&destroy, 3);
+    expect_units(&destroy, 4);
     destroy.expect_output("talos_machine_secrets.this: Destroying");
     let left: Json = serde_json::from_slice(&fs::read(tree.state(unit))?)?;
     assert_eq!(left["resources"], json!([]));
@@ -143,8 +143,8 @@ fn the_whole_tree_plans_before_anything_exists() -> Outcome {
         let run = tree.all("", &[command, "-no-color"])?;
         run.expect_ok();
         // All but the optional extension.
-        run.expect_output("Run Summary 18 units");
-        run.expect_output("Succeeded 17");
+        run.expect_output("Run Summary 21 units");
+        run.expect_output("Succeeded 20");
         run.expect_output("Excluded 1");
     }
     Ok(())
@@ -157,7 +157,7 @@ fn no_unit_installs_providers_in_a_shared_directory() -> Outcome {
     tree.set("TG_NO_AUTO_PROVIDER_CACHE_DIR", "false");
     let cache = tree.live(".cache");
     tree.set("XDG_CACHE_HOME", &cache.display().to_string());
-    expect_units(&tree.all("clusters", &["plan", "-no-color"])?, 9);
+    expect_units(&tree.all("clusters", &["plan", "-no-color"])?, 12);
     let shared = cache.join("terragrunt/providers");
     assert!(shared.is_dir(), "Terragrunt has made it");
     assert_eq!(fs::read_dir(&shared)?.count(), 0, "{}", shared.display());
