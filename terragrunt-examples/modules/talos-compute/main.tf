@@ -186,8 +186,8 @@ check "machines_that_run" {
 locals {
   resizes = flatten([
     for name, vm in proxmox_virtual_environment_vm.node : [
-      for disk in vm.disk : disk.size > local.disk_gb[name] ? "  ${name} has ${disk.size} GB, and cannot shrink: raise its disk_gb" :
-      "  pvesh set /nodes/${vm.node_name}/qemu/${vm.vm_id}/resize --disk scsi0 --size ${local.disk_gb[name]}G"
+      for disk in vm.disk : disk.size > local.disk_gb[name] ? "${name} has ${disk.size} GB, and cannot shrink: raise its disk_gb" :
+      "${name} has only ${disk.size} GB. On a Proxmox node, run: pvesh set /nodes/${vm.node_name}/qemu/${vm.vm_id}/resize --disk scsi0 --size ${local.disk_gb[name]}G"
       if disk.interface == "scsi0" && disk.size != local.disk_gb[name]
     ]
   ])
@@ -197,6 +197,6 @@ locals {
 check "nodes" {
   assert {
     condition     = length(local.resizes) == 0
-    error_message = "An apply resizes no disk. Run this on a Proxmox node, and reboot one VM at a time:\n${join("\n", local.resizes)}"
+    error_message = "An apply resizes no disk. After a resize, reboot one VM at a time.\n${join("\n", local.resizes)}"
   }
 }

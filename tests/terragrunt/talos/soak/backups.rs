@@ -167,7 +167,7 @@ fn two_recoveries_with_an_empty_bootstrap_between_them_lose_no_write() -> Outcom
     scene.download("")?.expect_output("r4-luna.db.age");
     let plan = tree.terragrunt(BACKUP, PLAN)?;
     assert!(plan.is_ok() && !plan.text.contains("Warning"), "{plan}");
-    Ok(())
+    scene.site.down()
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
     assert_eq!(scene.on_host("find /etc -name '*backup-luna*'")?, "");
     assert!(scene.backups().len() >= 2);
-    Ok(())
+    scene.site.down()
 }
 
 #[test]
@@ -239,5 +239,6 @@ fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
     scene.run("cd bootstrap; terragrunt apply -var skip_snapshot=true")?.expect_ok();
     assert_eq!((cluster.reboots()?.len(), snapshots()), (2, 1));
     tree.edit(FILE, broken, "")?;
-    cluster.expect_settled()
+    cluster.expect_settled()?;
+    scene.site.down()
 }
