@@ -15,7 +15,7 @@ module "settings" {
 
 locals {
   backup    = try(coalesce(var.backup), module.settings[0].variables.backup, null)
-  is_mocked = startswith(var.talos.ca_certificate, "mock-")
+  is_mocked = var.settings == null ? false : startswith(var.talos.ca_certificate, "mock-")
 
   unsupported = ["cluster", "issuer", "talos", "point_in_time_recovery", "rehearsal", "delete_data"]
   mistakes    = provider::etcd::argument_errors({ backup = local.backup }, { backup = { block = "etcd_backup_schedule", except = local.unsupported } })
@@ -26,7 +26,7 @@ locals {
 
 module "no_mocks" {
   source = "../no-mocks"
-  values = local.backup == null ? [] : [var.talos.ca_certificate]
+  values = local.backup != null && local.is_mocked ? [var.talos.ca_certificate] : []
 }
 
 resource "etcd_backup_schedule" "this" {

@@ -80,7 +80,7 @@ fn nothing_is_planned_without_remote_state() -> Outcome {
     add_unit(&tree, "text")?;
     let (log, _) = run(&mut tree, "plan/talos", &[("VARIABLES", "{}")])?;
     assert_eq!(log.code, 1, "{log}");
-    log.expect_output("Set the variable TG_STATE_BUCKET");
+    log.expect_output("or the variable TG_STATE_BUCKET");
     Ok(())
 }
 

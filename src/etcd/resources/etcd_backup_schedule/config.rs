@@ -66,7 +66,10 @@ pub(super) fn check(config: &Config) -> Problems {
     }
     let Config { cluster, issuer, talos, .. } = config;
     problems.extend(talos::check(talos));
-    problems.extend(config.check_talos());
+    // With a second source, that is the error.
+    if cluster.is_null() && issuer.is_null() {
+        problems.extend(config.check_talos());
+    }
     // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown() && !talos.is_unknown();
     let unset = [cluster.is_null(), issuer.is_null(), talos.is_null()];
