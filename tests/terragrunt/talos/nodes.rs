@@ -1,4 +1,4 @@
-//! Three control planes and a worker of real Talos, from their first configuration to an upgrade.
+//! Control planes and a worker of real Talos, from their first configuration to an upgrade.
 
 use tests::{Outcome, cluster::until};
 
@@ -10,20 +10,12 @@ use super::{
 use crate::tree::Tree;
 
 #[test]
-fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
-    let cluster = Cluster::boot(Tree::new()?, 3)?;
+fn a_new_version_is_reported_and_an_unsafe_one_is_refused() -> Outcome {
+    let cluster = Cluster::boot(Tree::new()?, 1)?;
     let tree = &cluster.tree;
     cluster.apply()?.expect_ok();
-    assert_eq!(cluster.voters()?, 3);
     let nightly = || tree.shell(BOOTSTRAP, "sh ../../../nightly.sh");
     until("all nodes are ready", || nightly().is_ok_and(|night| night.is_ok()))?;
-    let has_vip = |node: &u8| {
-        let addresses = cluster.talosctl(*node, "get addresses");
-        addresses.is_ok_and(|addresses| addresses.text.contains("fd00:102::10/"))
-    };
-    until("one control plane has the VIP", || {
-        [11, 12, 13].into_iter().filter(has_vip).count() == 1
-    })?;
 
     // Without rolling_upgrades, a new version is only reported.
     tree.pretend_versions("v1.11.6", "1.31.4")?;
@@ -31,7 +23,7 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
     cluster.site().stop(WORKER)?;
     let night = nightly()?;
     assert_eq!(night.code, 2, "{night}");
-    night.expect_output("- lunacp03 runs Talos v1.11.5, not v1.11.6");
+    night.expect_output("- lunacp01 runs Talos v1.11.5, not v1.11.6");
     night.expect_output("- lunawk01 is unreachable, or not configured");
     cluster.site().start(WORKER)?;
 
@@ -44,7 +36,24 @@ fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
         tree.pretend_versions(talos, kubernetes)?;
         expect_refusal(&cluster.plan()?, refusal);
     }
+    Ok(())
+}
 
+#[test]
+fn a_cluster_is_created_and_upgraded_one_node_at_a_time() -> Outcome {
+    let cluster = Cluster::boot(Tree::new()?, 3)?;
+    let tree = &cluster.tree;
+    cluster.apply()?.expect_ok();
+    assert_eq!(cluster.voters()?, 3);
+    let has_vip = |node: &u8| {
+        let addresses = cluster.talosctl(*node, "get addresses");
+        addresses.is_ok_and(|addresses| addresses.text.contains("fd00:102::10/"))
+    };
+    until("one control plane has the VIP", || {
+        [11, 12, 13].into_iter().filter(has_vip).count() == 1
+    })?;
+
+    add(tree, "rolling_upgrades = true")?;
     tree.pretend_versions("v1.11.6", "1.31.5")?;
     let plan = cluster.plan()?;
     for name in ["lunacp01", "lunacp02", "lunacp03", "lunawk01"] {
