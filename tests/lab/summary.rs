@@ -48,7 +48,7 @@ pub(crate) fn print(
     say!("all durations: {}\n", times::update(home, measured)?.display());
     print_left_out(selection, outcome, &tests);
     let (mut passed, mut flaky, mut failed, mut skipped) = (0, 0, 0, 0);
-    for Finished { name, verdict, .. } in &tests {
+    for Finished { name, verdict, cause, .. } in &tests {
         match verdict {
             Verdict::Passed => passed += 1,
             Verdict::Flaky(log) => {
@@ -66,6 +66,9 @@ pub(crate) fn print(
             Verdict::Failed => {
                 failed += 1;
                 say!("FAILED   {name}");
+                for line in cause {
+                    say!("           {line}");
+                }
             }
         }
     }

@@ -71,11 +71,20 @@ pub struct Finished {
     pub has_own_process: bool,
     /// What it asked the lab for. Known only for a test with its own process.
     pub needs: BTreeSet<String>,
+    /// An excerpt of the output of its failure, also only for such a test.
+    pub cause: Vec<String>,
 }
 
 impl Finished {
     fn new(name: String, time: Duration, verdict: Verdict) -> Self {
-        Self { name, time, verdict, has_own_process: false, needs: BTreeSet::new() }
+        Self {
+            name,
+            time,
+            verdict,
+            has_own_process: false,
+            needs: BTreeSet::new(),
+            cause: Vec::new(),
+        }
     }
 
     pub(crate) fn not_run(name: String, reason: &str) -> Self {

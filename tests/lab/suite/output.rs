@@ -56,6 +56,17 @@ pub(super) fn capture(
     Ok((status, String::from_utf8_lossy(&bytes).into_owned()))
 }
 
+/// The first panic and the first error in the output of a failure, or else its start.
+pub(super) fn cause(text: &str) -> Vec<String> {
+    let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let from = |start: &'static str| {
+        let rest = lines().skip_while(move |line| !line.contains(start));
+        rest.take(3).map(|line| line.chars().take(200).collect::<String>())
+    };
+    let found: Vec<_> = from("panicked at").chain(from("Error: ")).collect();
+    if found.is_empty() { from("").collect() } else { found }
+}
+
 /// Parses lines such as `test plan::grows ... ok <0.012s>`.
 pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
     let result = |line: &str| {
@@ -82,6 +93,13 @@ pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_cause_of_a_failure_omits_the_noise() {
+        let text = "running\npanicked at a.rs\nleft\n\nright\nnoise\nError: refused";
+        assert_eq!(cause(text), ["panicked at a.rs", "left", "right", "Error: refused"]);
+        assert_eq!(cause("timed out"), ["timed out"]);
+    }
 
     #[test]
     fn a_timeout_kills_the_test_and_what_it_started() {

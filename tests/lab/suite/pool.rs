@@ -59,7 +59,8 @@ impl Pool<'_> {
             let (mut finished, may_retry) = match result {
                 Err(Error::Need(reason)) => {
                     progress::log(&format!("FAILED {}: {reason}", test.name()));
-                    (Finished::new(test.name(), Duration::ZERO, Verdict::Failed), false)
+                    let finished = Finished::new(test.name(), Duration::ZERO, Verdict::Failed);
+                    (Finished { cause: output::cause(&reason), ..finished }, false)
                 }
                 result => result?,
             };
@@ -154,6 +155,7 @@ impl Pool<'_> {
         progress::log(&format!("{label} {} ({:.1} s)", finished.name, finished.time.as_secs_f64()));
         if finished.verdict == Verdict::Failed && !streams {
             progress::show(&printed);
+            finished.cause = output::cause(if status.is_some() { &printed } else { "timed out" });
         }
         record(std::slice::from_ref(&finished), self.selection)?;
         Ok((finished, booted_hosts && status.is_some()))
