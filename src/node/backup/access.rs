@@ -9,7 +9,8 @@ use store::database::Database;
 use super::{
     backlog::data_directory,
     destination::{open, store_failure},
-    job, source,
+    job,
+    origin::source,
     standing::{self, Standing},
 };
 use crate::{

@@ -11,7 +11,7 @@ use formats::{
 };
 use store::{Bucket, Error};
 
-use super::{destination::store_failure, source::Source};
+use super::{destination::store_failure, origin::source::Source};
 use crate::{
     client::{self, etcd_failed},
     clock,

@@ -17,9 +17,10 @@ use super::{
     backlog,
     chain::{self, Head},
     destination::{open, store_failure},
-    job, relay, report,
+    job,
+    origin::source,
+    relay, report,
     run::run as take_snapshot,
-    source,
     spool::{self, Spooled},
     standing::{self, Standing},
 };

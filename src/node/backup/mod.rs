@@ -18,21 +18,19 @@ mod rehearse;
 mod relay;
 mod report;
 mod run;
-mod send;
-mod snapshot;
-mod source;
 mod spool;
 mod standing;
 mod stock;
-mod talos;
 mod uninstall;
 
 pub(crate) use access::{read_rules, save_all as save_access};
 pub(crate) use deltas::run as save_delta;
 pub(crate) use on_demand::{list, run_now};
+pub(crate) use origin::{
+    send::{Stream, send},
+    snapshot::read,
+    source::find,
+};
 pub(crate) use run::once;
 pub(crate) use run::{rehearse, run};
-pub(crate) use send::{Stream, send};
-pub(crate) use snapshot::read;
-pub(crate) use source::find;
 pub(crate) use uninstall::forget;

@@ -25,7 +25,8 @@ use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
     destination::{open, store_failure},
-    limits, source,
+    limits,
+    origin::source,
 };
 use crate::{
     clock, disk_space,

@@ -15,13 +15,12 @@ use super::{
     claim::{self, Turn},
     destination::{directory, open, store_failure},
     job,
-    origin::Origin,
+    origin::{Origin, talos},
     prune,
     rehearse::{self, Outcome},
     report,
     standing::{self, Standing},
     stock::{self, check_directory},
-    talos,
 };
 use crate::{
     clock,

@@ -13,7 +13,7 @@ use tokio::{io::AsyncWriteExt as _, sync::mpsc, time::sleep};
 use super::{
     backlog,
     chain::{Head, capture_failure},
-    source::Source,
+    origin::source::Source,
 };
 use crate::{delta::capture, disk_space::free_bytes, failure::Failed, files::root::Root};
 

@@ -10,7 +10,7 @@ use formats::{
 
 use super::{
     destination::{open, store_failure},
-    source,
+    origin::source,
 };
 use crate::{
     failure::Failed,

@@ -14,7 +14,7 @@ use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{RestoreTest, compare, damaged, identity};
 use crate::{
-    backup::{chain, destination::store_failure, source},
+    backup::{chain, destination::store_failure, origin::source},
     failure::Failed,
     files::root::Root,
 };

@@ -7,7 +7,7 @@ use formats::backup::{
 use store::{Places, Written};
 use talos_etcd::{Api, Error, Source};
 
-use super::destination::{directory, open, store_failure};
+use crate::backup::destination::{directory, open, store_failure};
 use crate::{
     clock,
     failure::Failed,
@@ -17,7 +17,7 @@ use crate::{
     secret::Secret,
 };
 
-pub(super) async fn find(
+pub(in crate::backup) async fn find(
     root: &Root,
     job: &Job,
     secrets: &Secrets,

@@ -1,15 +1,18 @@
 //! Stores one snapshot, from a member or from a Talos cluster.
 
+pub(super) mod send;
+pub(super) mod snapshot;
+pub(super) mod source;
+pub(super) mod talos;
+
 use formats::backup::{Job, Manifest, Secrets};
 use store::{Places, Written};
 use tokio::sync::mpsc;
 
+use self::{snapshot::BUFFERED_CHUNKS, source::Source};
 use super::{
     attempt::{Part, Warning},
     destination::store_failure,
-    snapshot::{self, BUFFERED_CHUNKS},
-    source::{self, Source},
-    talos,
 };
 use crate::{clock, failure::Failed, files::root::Root, progress::Tracker};
 

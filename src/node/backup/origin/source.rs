@@ -14,7 +14,7 @@ use formats::{
 };
 use futures::future::join_all;
 
-use super::{
+use crate::backup::{
     attempt::{Part, Warning},
     job, limits,
 };
@@ -32,19 +32,19 @@ const STREAM_TIMEOUT_MS: u32 = 60_000;
 /// A candidate member.
 #[derive(Debug)]
 pub(crate) struct Source {
-    pub(super) node: String,
+    pub(in crate::backup) node: String,
     /// The connection settings for the snapshot stream.
-    pub(super) query: EtcdQuery,
-    pub(super) fact: EtcdFact,
+    pub(in crate::backup) query: EtcdQuery,
+    pub(in crate::backup) fact: EtcdFact,
     /// Its position once all members had responded, if writes were in progress.
     later: Option<Position>,
     /// The nodes that were passed over because their data differs.
-    pub(super) diverged: Vec<String>,
+    pub(in crate::backup) diverged: Vec<String>,
 }
 
 impl Source {
     /// What a backup from this member has to report.
-    pub(super) fn warnings(&self) -> Vec<Warning> {
+    pub(in crate::backup) fn warnings(&self) -> Vec<Warning> {
         let diverged = self.diverged.iter().map(|node| {
             (
                 Part::Divergence,
@@ -56,7 +56,7 @@ impl Source {
     }
 
     /// The snapshot's metadata. The limits are read from the local member's configuration file.
-    pub(super) fn about(
+    pub(in crate::backup) fn about(
         &self,
         root: &Root,
         cluster: &str,
@@ -80,12 +80,12 @@ impl Source {
 }
 
 /// The serial numbers that this host's member rejects, if it has a revocation list.
-pub(super) fn revoked(root: &Root, cluster: &Name) -> Option<BTreeSet<u64>> {
+pub(in crate::backup) fn revoked(root: &Root, cluster: &Name) -> Option<BTreeSet<u64>> {
     Some(revocation::parse(&bounded::text(&root.at(&revocation::list_path(cluster)))?))
 }
 
 /// Builds the snapshot request for a backup job.
-pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
+pub(in crate::backup) fn request(job: &Job) -> ReadSnapshotRequest {
     let members = job.members.iter().map(|member| {
         let query = EtcdQuery {
             endpoint: member.url.clone(),
@@ -107,7 +107,11 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
 
 /// Counts the keys at `revision`. Returns `None` if the revision is compacted or etcd's RBAC denies
 /// the request.
-pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) -> Option<i64> {
+pub(in crate::backup) async fn count_keys(
+    root: &Root,
+    query: &EtcdQuery,
+    revision: i64,
+) -> Option<i64> {
     let mut client = client::connect(root, query).await.ok()?;
     let all =
         etcd_client::GetOptions::new().with_all_keys().with_count_only().with_revision(revision);
@@ -142,7 +146,10 @@ async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source
 }
 
 /// Chooses a member only if all members are healthy. Otherwise returns the reason.
-pub(super) async fn all(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, String> {
+pub(in crate::backup) async fn all(
+    root: &Root,
+    request: &ReadSnapshotRequest,
+) -> Result<Source, String> {
     let sources = probe_members(root, request).await;
     for source in &sources {
         if let Some(why) = fault(&source.fact) {
@@ -165,7 +172,7 @@ pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<S
 
 /// Like [`find`], but without quorum it chooses the member with the latest data, which may be the
 /// last copy.
-pub(super) async fn find_even_without_quorum(
+pub(in crate::backup) async fn find_even_without_quorum(
     root: &Root,
     request: &ReadSnapshotRequest,
 ) -> Result<Source, Failed> {
