@@ -20,9 +20,9 @@ fn created() -> Result<Cluster, Box<dyn Error>> {
     Ok(cluster)
 }
 
-/// An apply that is expected to time out.
+/// An apply that is expected to time out, but not during a reboot, which can take a minute.
 fn impatient_apply(cluster: &mut Cluster) -> Result<Run, Box<dyn Error>> {
-    cluster.tree.set("TF_VAR_health_timeout_seconds", "45");
+    cluster.tree.set("TF_VAR_health_timeout_seconds", "90");
     let run = cluster.apply();
     cluster.tree.unset("TF_VAR_health_timeout_seconds");
     run
