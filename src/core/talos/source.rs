@@ -59,7 +59,7 @@ impl Source {
     /// gets the size of each chunk.
     pub async fn back_up(
         &self,
-        places: Places<'_>,
+        mut places: Places<'_>,
         schedule: &str,
         (encryption, credentials): (&Encryption, Option<&Credentials>),
         draft: Manifest,
@@ -69,8 +69,13 @@ impl Source {
         if let Some(directory) = places.directory {
             directory.file(&record)?.complete()?;
         }
+        let mut lost = None;
         if let Some(bucket) = places.bucket {
-            bucket.create(&format!("{}{record}", places.folder), Vec::new()).await?;
+            match bucket.create(&format!("{}{record}", places.folder), Vec::new()).await {
+                Ok(_) => {}
+                Err(error) if places.directory.is_none() => return Err(error.into()),
+                Err(error) => (places.bucket, lost) = (None, Some(error)),
+            }
         }
         let mut faults = Vec::new();
         for Voter { address, position, .. } in &self.voters {
@@ -102,7 +107,10 @@ impl Source {
                         read.err().unwrap_or_else(|| error.to_string())
                     ));
                 }
-                (_, written) => return Ok(written?),
+                (_, written) => {
+                    let written = written?;
+                    return Ok(Written { lost: written.lost.or(lost), ..written });
+                }
             }
         }
         Err(Error::Unavailable(faults))
