@@ -76,8 +76,10 @@ pub fn writes_secrets(view: &View) -> bool {
 
 /// Whether the apply needs the key of a Talos cluster's CA.
 pub fn signs_certificate(view: &View) -> bool {
-    let (steps, _) = plan(&view.desired, &with_new_hosts(view));
-    steps.iter().any(|step| matches!(step, Step::Certify { .. }))
+    view.desired.cluster.talos.is_some() && {
+        let (steps, _) = plan(&view.desired, &with_new_hosts(view));
+        steps.iter().any(|step| matches!(step, Step::Certify { .. }))
+    }
 }
 
 #[cfg(test)]
