@@ -13,6 +13,7 @@ use planner::{
     etcd_backup_schedule::ca_subject,
     etcd_status::{
         Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, Timestamp, diagnose,
+        diagnose_talos,
     },
     lifecycle::read_only,
     name::NodeKey,
@@ -125,7 +126,12 @@ impl Survey {
 
     /// The findings of all clusters with this name, or `None` if there is no such cluster.
     pub(crate) fn diagnose(&self, name: &str) -> Option<Diagnosis> {
-        let mut all = None;
+        let talos = self.resources.iter().find_map(|(resource, _)| match &resource.desired {
+            Desired::Schedule(schedule) => Some(&schedule.cluster)
+                .filter(|cluster| cluster.talos.is_some() && cluster.name.as_str() == name),
+            _ => None,
+        });
+        let mut all = talos.map(|cluster| diagnose_talos(&self.dependents(&cluster.id)));
         for (resource, observed) in &self.resources {
             if let Desired::Cluster(desired) = &resource.desired
                 && desired.name.as_str() == name
