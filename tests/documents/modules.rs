@@ -204,6 +204,21 @@ fn a_module_passes_on_every_attribute() {
 }
 
 #[test]
+fn the_module_for_talos_passes_on_every_attribute_that_it_supports() {
+    let (talos, etcd) = (Module::read("talos-backup"), Module::read("etcd-cluster"));
+    let unsupported = quoted(talos.between("unsupported = [", "]"));
+    let secrets = quoted(talos.between("secrets = [", "]"));
+    let arguments = talos.arguments("etcd_backup_schedule");
+    for (path, expression) in etcd.arguments("etcd_backup_schedule") {
+        let is_argument = expression.contains("try(") || expression.contains("_secrets");
+        if is_argument && !unsupported.iter().any(|name| path.starts_with(name)) {
+            assert!(arguments.contains_key(&path), "{path} is dropped");
+            assert_eq!(secrets.contains(path.as_str()), expression.contains("_secrets"), "{path}");
+        }
+    }
+}
+
+#[test]
 fn no_variable_has_a_type_that_drops_unknown_keys() {
     for name in ["etcd-ca", "etcd-cluster", "etcd-clusters"] {
         assert!(!Module::read(name).text.contains("object("), "{name}");

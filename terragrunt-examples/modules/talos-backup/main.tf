@@ -30,7 +30,7 @@ module "no_mocks" {
 }
 
 resource "etcd_backup_schedule" "this" {
-  count = local.backup == null || local.is_mocked ? 0 : 1
+  count = local.backup == null ? 0 : 1
 
   name               = try(local.backup.name, var.talos.name)
   nodes              = try(local.backup.nodes, null)
@@ -49,10 +49,11 @@ resource "etcd_backup_schedule" "this" {
   # Removing a schedule deletes no backup.
   deletion_protection = try(local.backup.deletion_protection, false)
 
+  # uuid() is unknown in a plan, so the provider neither refuses a mock nor plans steps for it.
   talos {
     name           = var.talos.name
-    endpoints      = var.talos.endpoints
-    ca_certificate = var.talos.ca_certificate
+    endpoints      = local.is_mocked ? [uuid()] : var.talos.endpoints
+    ca_certificate = local.is_mocked ? uuid() : var.talos.ca_certificate
     ca_key         = var.ca_key
   }
 
@@ -128,6 +129,8 @@ resource "etcd_backup_schedule" "this" {
       delete = try(timeouts.value.delete, null)
     }
   }
+
+  depends_on = [module.no_mocks]
 
   lifecycle {
     precondition {

@@ -16,12 +16,23 @@ variable "backup" {
   default     = null
 }
 
+locals {
+  secrets = [
+    "kms_credentials.secret_access_key", "passphrase.value", "ping.failure_url", "ping.success_url",
+    "proxy.no_proxy", "proxy.url", "retention.secret_access_key", "s3.secret_access_key",
+  ]
+}
+
 variable "backup_secrets" {
   description = "The write-only arguments of backup by path, such as \"s3.secret_access_key\". Set backup.secrets_version with them."
   type        = map(string)
   default     = {}
   nullable    = false
   ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.backup_secrets), local.secrets)) == 0
+    error_message = "backup_secrets supports only these keys: ${join(", ", local.secrets)}."
+  }
 }
 
 variable "settings" {

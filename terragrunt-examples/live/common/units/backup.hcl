@@ -4,6 +4,7 @@ locals {
   common  = find_in_parent_folders("common")
   index   = read_terragrunt_config("${local.common}/units/cluster-index.hcl").locals
   ssh     = merge(read_terragrunt_config("${local.common}/ssh.hcl").locals, local.index.overrides.ssh)
+  state   = merge(read_terragrunt_config("${local.common}/state.hcl").locals, local.index.overrides.state)
   unit    = basename(dirname(find_in_parent_folders("cluster.hcl")))
   own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
   cluster = merge(local.index.defaults, local.own)
@@ -16,6 +17,7 @@ locals {
   })
 
   secrets_file = "${local.index.secrets_directory}/${local.unit}.tfvars"
+  state_name   = "${local.state.endpoint}/${local.state.bucket}/clusters/${local.unit}/backup"
 }
 
 terraform {
@@ -53,7 +55,8 @@ generate "provider" {
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
     provider "etcd" {
-      read_only = ${local.read_only_key == "" ? "null" : "true"}
+      state_name = ${local.state.bucket == "" ? "null" : "join(\"/\", [${jsonencode(local.state_name)}, terraform.workspace])"}
+      read_only  = ${local.read_only_key == "" ? "null" : "true"}
 
       ssh {
         user             = ${jsonencode(local.login.user)}

@@ -44,3 +44,11 @@ run "point_in_time_recovery_is_refused" {
   }
   expect_failures = [etcd_backup_schedule.this]
 }
+
+run "a_misspelt_secret_is_refused" {
+  command = plan
+  variables {
+    backup_secrets = { "ping.sucess_url" = "https://monitor.test" }
+  }
+  expect_failures = [var.backup_secrets]
+}

@@ -5,7 +5,10 @@ unset TF_CLI_ARGS TF_CLI_ARGS_apply TF_CLI_ARGS_init TF_DATA_DIR TF_PLUGIN_CACHE
 
 take() {
   cp "$SCRIPTS/snapshot.tf" "$SCRIPTS/../../talos-backup/variables.tf" "$work" || return
-  [ ! -e "$SECRETS_FILE" ] || cp "$SECRETS_FILE" "$work/secrets.auto.tfvars" || return
+  if [ -e "$SECRETS_FILE" ]; then
+    sh "$SCRIPTS/../../settings/scripts/check-secrets.sh" "$SECRETS_FILE" || return
+    cp "$SECRETS_FILE" "$work/secrets.auto.tfvars" || return
+  fi
   jq '.nodes |= map_values(select(.role == "controlplane")) | {
     backup: (env.BACKUP | fromjson),
     talos: {name: env.CLUSTER_NAME, endpoints: [.nodes[].address], ca_certificate: .client_configuration.ca_certificate},

@@ -20,6 +20,7 @@ use crate::{
 
 const GUIDE: &str = "docs/guides/talos-backups.md";
 const BACKUP: &str = "clusters/cluster-102/backup";
+const BACK_UP: &str = "/opt/etcd-node/current/etcd-node backup luna --now";
 const KEY: &str = "/etc/etcd-node/secrets/backup-luna.talos.key";
 const SECRETS: &str = "~/.config/etcd-secrets/cluster-102.tfvars";
 
@@ -100,6 +101,17 @@ impl BackedUp {
             );
         let (key, secret) = (bucket::KEY, bucket::SECRET);
         self.run(&format!("AWS_ACCESS_KEY_ID={key} AWS_SECRET_ACCESS_KEY={secret} {command}"))
+    }
+
+    /// Runs a command of the provider's binary on the schedule's state.
+    fn command(&self, arguments: &str) -> Result<Run, Box<dyn Error>> {
+        let binary = workdir::provider(&Home::open()?)?.binary;
+        self.run(&format!(
+            "{} {arguments} --state {} --user $TG_SSH_USER --identity $TG_SSH_PRIVATE_KEY_FILE \
+             --known-hosts $TG_SSH_KNOWN_HOSTS_FILE",
+            binary.display(),
+            self.cluster.tree.state(BACKUP).display()
+        ))
     }
 
     fn recreate_control_planes(&self, machine_id: &str) -> Outcome {
@@ -202,13 +214,83 @@ fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
 
     scene.on_host(&format!("rm {KEY}"))?;
     tree.terragrunt(BACKUP, APPLY)?.expect_output("issue a certificate for the Talos API");
-    scene.on_host("/opt/etcd-node/current/etcd-node backup luna --now")?;
+    scene.on_host(BACK_UP)?;
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();
 
     add(tree, "backup = null")?;
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
     assert_eq!(scene.on_host("find /etc -name '*backup-luna*'")?, "");
     assert!(scene.backups().len() >= 2);
+    scene.site.down()
+}
+
+#[test]
+fn a_stream_that_is_cut_stores_nothing_and_a_failing_bucket_leaves_a_local_copy() -> Outcome {
+    let scene = BackedUp::create("talos-cut", 1)?;
+    let (nodes, tree) = (scene.cluster.site(), &scene.cluster.tree);
+    add(tree, "backup = { schedule = \"yearly\", directory = \"/srv/copies\" }")?;
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    let put = "head -c 1000000 /dev/urandom | etcdctl --command-timeout=60s put /large/$key";
+    nodes.etcd_shell(11, &format!("for key in $(seq 150); do {put}; done"))?;
+    let copies = || scene.on_host("find /srv/copies -name '*-luna.*' | sort");
+    let before = (scene.backups(), copies()?);
+
+    // The helper is paused in the stream while the node loses power.
+    scene.on_host(&format!(
+        "systemd-run --unit cut {BACK_UP}
+        timeout 120 sh -c 'until find /srv/copies -size +2M | grep .; do sleep 0.02; done'
+        systemctl kill --signal STOP cut"
+    ))?;
+    nodes.stop(11)?;
+    nodes.start(11)?;
+    scene.on_host("systemctl kill --signal CONT cut")?;
+    until("the backup has failed", || scene.on_host("systemctl is-failed cut").is_ok())?;
+    assert_eq!((scene.backups(), copies()?), before);
+    for command in ["status", "doctor luna"] {
+        expect_refusal(&scene.command(command)?, "the last backup failed on every host");
+    }
+    until("etcd is back", || nodes.etcd_shell(11, "etcdctl get a").is_ok())?;
+    scene.command("backup luna")?.expect_ok();
+    scene.command("status")?.expect_ok();
+
+    // This server cannot store an object below another one.
+    let (before, records) = (copies()?, scene.bucket.path("luna/positions"));
+    fs::remove_dir_all(&records)?;
+    fs::write(records, "")?;
+    expect_refusal(&scene.command("backup luna")?, "positions");
+    assert_ne!(copies()?, before);
+    scene.site.down()
+}
+
+#[test]
+fn a_schedule_outlives_lost_states_and_is_planned_without_root() -> Outcome {
+    let mut scene = BackedUp::create("talos-import", 1)?;
+    let tree = &scene.cluster.tree;
+    let (key, secrets) = (scene.on_host(&format!("sha256sum {KEY}"))?, tree.live("secrets"));
+    fs::rename(tree.state(CONFIG), &secrets)?;
+    scene.run("cd backup; terragrunt plan -out ~/plan")?.expect_output(" 0 to destroy");
+    fs::rename(secrets, tree.state(CONFIG))?;
+    expect_refusal(&scene.run("cd backup; terragrunt apply ~/plan")?, "Mismatch between input");
+
+    let guide = page::code("docs/guides/read-only-login.md", "## 1. Create the user", "shell")?;
+    tree.shell("", "ssh-keygen -t ed25519 -N '' -f drift-key")?.expect_ok();
+    let public = fs::read_to_string(tree.live("drift-key.pub"))?;
+    scene.on_host(&guide[0].replace("PUBLIC_KEY", public.trim()))?;
+    add(tree, "backup = { read_only_user = \"drift\" }")?;
+    fs::remove_file(tree.state(BACKUP))?;
+    let id = format!("luna@{}", scene.site.hosts()[0].address());
+    tree.terragrunt(BACKUP, &["import", "etcd_backup_schedule.this[0]", &id])?.expect_ok();
+    tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    assert_eq!(scene.on_host(&format!("sha256sum {KEY}"))?, key);
+
+    let tree = &mut scene.cluster.tree;
+    tree.set("TG_BACKUP_SSH_KEY_FILE", &tree.live("drift-key").display().to_string());
+    tree.unset("TG_SSH_PRIVATE_KEY_FILE");
+    tree.shell("", &format!("rm {SECRETS}"))?.expect_ok();
+    tree.terragrunt(BACKUP, PLAN)?.expect_ok();
+    scene.on_host("systemctl stop etcd-backup-luna.timer")?;
+    let plan = scene.cluster.tree.terragrunt(BACKUP, PLAN)?;
+    assert_eq!(plan.code, 2, "{plan}");
     scene.site.down()
 }
 
