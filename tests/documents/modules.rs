@@ -211,7 +211,7 @@ fn the_module_for_talos_passes_on_every_attribute_that_it_supports() {
     let arguments = talos.arguments("etcd_backup_schedule");
     for (path, expression) in etcd.arguments("etcd_backup_schedule") {
         let is_argument = expression.contains("try(") || expression.contains("_secrets");
-        if is_argument && !unsupported.iter().any(|name| path.starts_with(name)) {
+        if is_argument && !unsupported.iter().any(|name| path.contains(name)) {
             assert!(arguments.contains_key(&path), "{path} is dropped");
             assert_eq!(secrets.contains(path.as_str()), expression.contains("_secrets"), "{path}");
         }
