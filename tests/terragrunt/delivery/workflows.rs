@@ -192,15 +192,15 @@ mod soak {
         site.hosts()[2].root_text(&["systemctl", "stop", "etcd-k8s-3"])?;
         let (log, _) = run(&mut tree, "drift/etcd", &settings)?;
         assert_eq!(log.code, 2, "{log}");
+        let ends_with_problem = |log: &Run, words: &str| {
+            log.text.split_once("\nk8s: ").is_some_and(|(_, problems)| problems.contains(words))
+        };
         for words in ["etcd-k8s-2-conf.yaml", "etcd-k8s-3"] {
-            assert!(
-                log.text.lines().any(|line| line.starts_with("k8s: ") && line.contains(words)),
-                "{log}"
-            );
+            assert!(ends_with_problem(&log, words), "{log}");
         }
         site.hosts()[2].root_text(&["rm", "/etc/etcd-node/report-etcd_cluster-k8s.json"])?;
         let (log, _) = run(&mut tree, "drift/etcd", &settings)?;
-        assert!(log.code == 2 && log.text.contains("\nk8s: unknown: "), "{log}");
+        assert!(log.code == 2 && ends_with_problem(&log, "- unknown: "), "{log}");
 
         tree.unset("SSH_PRIVATE_KEY");
         tree.shell("etcd", "mv ~/events .")?.expect_ok();
