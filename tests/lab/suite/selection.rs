@@ -8,9 +8,9 @@ use sha2::{Digest, Sha256};
 use crate::soak::Journal;
 use crate::tier::{Table, Tier};
 
-/// The limit for one test. It lets a test that CI starts in its last minute end well before CI's
-/// own limit.
-const TIMEOUT: Duration = Duration::from_mins(15);
+/// The limit for one test. It lets a test that CI starts in its last minute end before CI's own
+/// limit. On a slow and busy machine, the upgrade of Talos nodes takes 14 minutes.
+const TIMEOUT: Duration = Duration::from_mins(25);
 /// A soak test may have to build an earlier release or the image of a virtual machine, or run at
 /// the lowest priority.
 const SOAK_TIMEOUT: Duration = Duration::from_hours(3);
