@@ -86,7 +86,10 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
     let status = desired.status(observed);
     if found.is_empty() && status != "ready" {
         found.push(match (hosts.clone().next(), listing_command(desired)) {
-            (Some((_, node, _)), _) => failing(node, status),
+            (Some((_, node, _)), _) => failing(node, status).hint(
+                "Read the schedule's log, and correct the cause. Then run \
+                 `terraform-provider-etcd backup`, or wait for the timer.",
+            ),
             (None, Some(command)) => {
                 Symptom::new(Kind::BackupsUnknown, status).action(Action::Run(command))
             }

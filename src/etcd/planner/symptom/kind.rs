@@ -230,7 +230,8 @@ kinds! {
         ]);
     BackupsUnknown(Warning, Status):
         "No host can report the backups",
-        "List them with `terraform-provider-etcd recover`.",
+        "Backups may have stopped. Check the schedule's hosts, and list the backups with \
+         `terraform-provider-etcd recover`.",
         Rules(&["EtcdBackupMetricsAreMissing"]);
     BackupWarning(Warning, Problems):
         "A part of a backup run has failed, such as the pruning",
