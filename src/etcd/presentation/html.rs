@@ -41,6 +41,10 @@ pub fn page(fleet: &Fleet) -> String {
                     h2 { "Certificate authorities" }
                     (table(&tables::authorities(fleet)))
                 }
+                @if !fleet.talos_clusters.is_empty() {
+                    h2 { "Backups of Talos clusters" }
+                    (table(&tables::talos_clusters(fleet)))
+                }
                 @if !fleet.clusters.is_empty() {
                     h2 { "Members and backups" }
                 }

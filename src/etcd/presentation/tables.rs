@@ -1,7 +1,7 @@
 //! The columns and cells of the tables that the terminal and the HTML report share.
 
 use planner::etcd_status::{
-    Authority, Cluster, Fleet, Health, Member, Timestamp,
+    Authority, Cluster, Fleet, Health, Member, TalosCluster, Timestamp,
     units::{ago, duration, size, until},
 };
 
@@ -81,6 +81,26 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
     Table {
         columns: &["Health", "CA", "Host", "Consumers", "Expires", "Standby", "Last backup"],
         rows: fleet.authorities.iter().map(row).collect(),
+    }
+}
+
+pub(crate) fn talos_clusters(fleet: &Fleet) -> Table {
+    let row = |cluster: &TalosCluster| {
+        let last_backup = cluster.backups.iter().filter_map(|backup| backup.verified_at).max();
+        let without_backup = if cluster.backups.is_empty() && cluster.problems.is_empty() {
+            "disabled"
+        } else {
+            "unknown"
+        };
+        vec![
+            Cell::Health(cluster.health),
+            cluster.name.as_str().into(),
+            text_or(last_backup.map(|at| ago(at.0, fleet.seen_at.0)), without_backup),
+        ]
+    };
+    Table {
+        columns: &["Backups", "Talos cluster", "Last backup"],
+        rows: fleet.talos_clusters.iter().map(row).collect(),
     }
 }
 

@@ -24,8 +24,9 @@ pub fn headline(fleet: &Fleet) -> String {
 
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {
-    let tables = [tables::clusters(fleet), tables::authorities(fleet)].into_iter();
-    let tables = tables.filter(|table| !table.rows.is_empty());
+    let tables =
+        [tables::clusters(fleet), tables::authorities(fleet), tables::talos_clusters(fleet)];
+    let tables = tables.into_iter().filter(|table| !table.rows.is_empty());
     let mut sections: Vec<String> = tables.map(|one| table(one, style)).collect();
     sections.extend(problems(&fleet.all_problems(), style));
     if sections.is_empty() {

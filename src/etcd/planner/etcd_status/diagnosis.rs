@@ -67,16 +67,6 @@ pub fn diagnose(
     Diagnosis { problems, checks }
 }
 
-/// The findings of a Talos cluster, of which only the backup schedules are observed.
-pub fn diagnose_talos(schedules: &[Dependent]) -> Diagnosis {
-    let obstacle = Some("Talos manages them, so run `talosctl health`".to_owned());
-    let checks = schedules.iter().filter_map(|schedule| schedule.check.clone());
-    Diagnosis {
-        problems: schedules.iter().flat_map(|schedule| schedule.problems.clone()).collect(),
-        checks: checks.chain([Check { subject: "the members".to_owned(), obstacle }]).collect(),
-    }
-}
-
 /// A subject counts as checked only if it was observed on every node.
 fn checks(state: &ClusterState<'_>, ca: Option<&Authority>) -> Vec<Check> {
     let check = |subject: &str, lack: &str, is_observed: &dyn Fn(&NodeKey) -> bool| {

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{authority::Authority, cluster::Cluster, timestamp::Timestamp};
+use super::{authority::Authority, cluster::Cluster, talos::TalosCluster, timestamp::Timestamp};
 use crate::symptom::{Health, Kind, Symptom, worst};
 
 /// A complete status report.
@@ -16,6 +16,8 @@ pub struct Fleet {
     pub clusters: Vec<Cluster>,
     /// Sorted by name.
     pub authorities: Vec<Authority>,
+    /// Those with a backup schedule, sorted by name.
+    pub talos_clusters: Vec<TalosCluster>,
     /// Problems that belong to no listed cluster or CA, such as an unreachable host.
     pub problems: Vec<Symptom>,
 }
@@ -33,7 +35,15 @@ impl Fleet {
         let health = clusters.iter().map(|cluster| cluster.health);
         let health = health.chain(authorities.iter().map(|authority| authority.health));
         let health = health.chain([worst(&problems)]).max().unwrap_or_default();
-        Self { health, seen_at, clusters, authorities, problems }
+        Self { health, seen_at, clusters, authorities, talos_clusters: Vec::new(), problems }
+    }
+
+    /// Adds Talos clusters, which count towards the overall health.
+    #[must_use]
+    pub fn with_talos(self, mut talos_clusters: Vec<TalosCluster>) -> Self {
+        talos_clusters.sort_by(|one, other| one.name.cmp(&other.name));
+        let health = talos_clusters.iter().map(|one| one.health).fold(self.health, Ord::max);
+        Self { health, talos_clusters, ..self }
     }
 
     /// The worst known fact. Only an outage is worse than being one failure away from one.
@@ -79,7 +89,10 @@ impl Fleet {
             let problems = authority.problems.iter();
             problems.map(move |problem| problem.prefixed(&name))
         });
-        let all = of_clusters.chain(of_authorities);
+        let of_talos = self.talos_clusters.iter().flat_map(|cluster| {
+            cluster.problems.iter().map(|problem| problem.prefixed(&cluster.name))
+        });
+        let all = of_clusters.chain(of_authorities).chain(of_talos);
         let mut all: Vec<Symptom> = all.chain(self.problems.iter().cloned()).collect();
         // The sort is stable, so the problems of one cluster stay together.
         all.sort_by_key(|problem| std::cmp::Reverse(problem.health));
@@ -116,6 +129,7 @@ mod tests {
         let problem = Symptom::new(Kind::Drift, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
         fleet.authorities[0].problems.push(problem.clone());
+        fleet.talos_clusters.push(super::TalosCluster::new("luna", &[]));
         fleet.problems.push(problem);
         let mut keys = BTreeSet::new();
         collect_keys(&serde_json::json!(fleet), "", &mut keys);

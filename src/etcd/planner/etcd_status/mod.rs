@@ -11,6 +11,7 @@ mod diagnosis;
 #[cfg(test)]
 mod fixture;
 mod fleet;
+mod talos;
 mod timestamp;
 pub mod units;
 
@@ -19,6 +20,7 @@ pub use authority::{Authority, Standby};
 pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
 pub use dependent::{Backup, Check, Dependent, RecoveryPoint};
-pub use diagnosis::{Diagnosis, SLOW_FSYNC_MS, diagnose, diagnose_talos};
+pub use diagnosis::{Diagnosis, SLOW_FSYNC_MS, diagnose};
 pub use fleet::Fleet;
+pub use talos::TalosCluster;
 pub use timestamp::Timestamp;

@@ -1,5 +1,5 @@
 use expect_test::expect;
-use planner::etcd_status::{Check, Health};
+use planner::etcd_status::{Check, Dependent, Health, TalosCluster};
 
 use super::*;
 use crate::fixture::{NOW, degraded, fleet, healthy, problem};
@@ -55,6 +55,21 @@ fn a_single_cluster_lists_its_members() {
         warning  member 2 is stopped
     "#]]
     .assert_eq(&cluster(&degraded("k8s"), NOW, Style::Plain));
+}
+
+#[test]
+fn a_talos_cluster_has_a_row_and_counts_towards_the_health() {
+    let problems = vec![problem(Health::Warning, "backups fail")];
+    let luna = TalosCluster::new("luna", &[Dependent { problems, ..Dependent::default() }]);
+    let fleet = Fleet::default().with_talos(vec![luna]);
+    assert_eq!(fleet.health, Health::Warning);
+    expect![[r"
+        BACKUPS  TALOS CLUSTER  LAST BACKUP
+        warning  luna           unknown
+
+        warning  luna: backups fail
+    "]]
+    .assert_eq(&summary(&fleet, Style::Plain));
 }
 
 #[test]

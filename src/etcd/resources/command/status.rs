@@ -161,7 +161,8 @@ fn select(fleet: Fleet, names: &[String]) -> Result<Fleet, Error> {
     if names.is_empty() {
         return Ok(fleet);
     }
-    let known: Vec<&str> = fleet.clusters.iter().map(|cluster| &*cluster.name).collect();
+    let mut known: Vec<&str> = fleet.clusters.iter().map(|cluster| &*cluster.name).collect();
+    known.extend(fleet.talos_clusters.iter().map(|cluster| &*cluster.name));
     if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(Error::UnknownCluster {
             name: name.clone(),
@@ -170,7 +171,8 @@ fn select(fleet: Fleet, names: &[String]) -> Result<Fleet, Error> {
     }
     let clusters = fleet.clusters.into_iter();
     let clusters = clusters.filter(|cluster| names.contains(&cluster.name)).collect();
-    Ok(Fleet::new(fleet.seen_at, clusters, Vec::new(), Vec::new()))
+    let talos = fleet.talos_clusters.into_iter().filter(|cluster| names.contains(&cluster.name));
+    Ok(Fleet::new(fleet.seen_at, clusters, Vec::new(), Vec::new()).with_talos(talos.collect()))
 }
 
 /// Color is used on a terminal, unless `NO_COLOR` is set.
@@ -186,7 +188,7 @@ fn render(arguments: &StatusArguments, fleet: &Fleet) -> Result<String, serde_js
     Ok(match (&arguments.clusters[..], &fleet.clusters[..]) {
         _ if arguments.json => serde_json::to_string_pretty(fleet)? + "\n",
         _ if arguments.html => html::page(fleet),
-        ([_], [cluster]) => {
+        ([_], [cluster]) if fleet.talos_clusters.is_empty() => {
             terminal::headline(fleet) + &terminal::cluster(cluster, fleet.seen_at, style())
         }
         _ => terminal::headline(fleet) + &terminal::summary(fleet, style()),

@@ -12,8 +12,8 @@ use host::{
 use planner::{
     etcd_backup_schedule::ca_subject,
     etcd_status::{
-        Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, Timestamp, diagnose,
-        diagnose_talos,
+        Authority, Cluster, Dependent, Diagnosis, Fleet, Kind, Symptom, TalosCluster, Timestamp,
+        diagnose,
     },
     lifecycle::read_only,
     name::NodeKey,
@@ -110,10 +110,10 @@ impl Survey {
                 Desired::Schedule(_) | Desired::Client(_) => {}
             }
         }
-        let mut problems = self.unreachable_hosts.clone();
+        let (mut problems, talos) = (self.unreachable_hosts.clone(), self.talos_clusters());
         // Dependents whose cluster is out of scope have no row to appear in.
         for (id, dependent) in &self.dependents {
-            if clusters.iter().all(|cluster| cluster.id != *id) {
+            if clusters.iter().all(|cluster| cluster.id != *id) && !talos.contains_key(id) {
                 problems.extend(dependent.problems.clone());
             }
         }
@@ -122,16 +122,24 @@ impl Survey {
             problems.push(Symptom::new(Kind::NothingFound, "no cluster or CA was found"));
         }
         Fleet::new(Timestamp(now_ms()), clusters, authorities, problems)
+            .with_talos(talos.into_values().collect())
+    }
+
+    /// By their IDs.
+    fn talos_clusters(&self) -> BTreeMap<&String, TalosCluster> {
+        let sources = self.resources.iter().filter_map(|(resource, _)| match &resource.desired {
+            Desired::Schedule(one) if one.cluster.talos.is_some() => Some(&one.cluster),
+            _ => None,
+        });
+        sources
+            .map(|one| (&one.id, TalosCluster::new(one.name.as_str(), &self.dependents(&one.id))))
+            .collect()
     }
 
     /// The findings of all clusters with this name, or `None` if there is no such cluster.
     pub(crate) fn diagnose(&self, name: &str) -> Option<Diagnosis> {
-        let talos = self.resources.iter().find_map(|(resource, _)| match &resource.desired {
-            Desired::Schedule(schedule) => Some(&schedule.cluster)
-                .filter(|cluster| cluster.talos.is_some() && cluster.name.as_str() == name),
-            _ => None,
-        });
-        let mut all = talos.map(|cluster| diagnose_talos(&self.dependents(&cluster.id)));
+        let talos = self.talos_clusters().into_values().find(|cluster| cluster.name == name);
+        let mut all = talos.map(TalosCluster::diagnose);
         for (resource, observed) in &self.resources {
             if let Desired::Cluster(desired) = &resource.desired
                 && desired.name.as_str() == name

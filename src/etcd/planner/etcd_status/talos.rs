@@ -1,0 +1,41 @@
+//! The status of a Talos cluster, of which only the backup schedules are observed.
+
+use serde::Serialize;
+
+use super::{
+    dependent::{Backup, Check, Dependent},
+    diagnosis::Diagnosis,
+};
+use crate::symptom::{Health, Symptom, worst};
+
+/// The backups of a Talos cluster.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TalosCluster {
+    pub name: String,
+    /// That of its schedules, not of its members.
+    pub health: Health,
+    pub backups: Vec<Backup>,
+    pub problems: Vec<Symptom>,
+    #[serde(skip)]
+    checks: Vec<Check>,
+}
+
+impl TalosCluster {
+    pub fn new(name: &str, schedules: &[Dependent]) -> Self {
+        let problems: Vec<_> = schedules.iter().flat_map(|one| one.problems.clone()).collect();
+        Self {
+            name: name.to_owned(),
+            health: worst(&problems),
+            backups: schedules.iter().filter_map(|one| one.backup.clone()).collect(),
+            problems,
+            checks: schedules.iter().filter_map(|one| one.check.clone()).collect(),
+        }
+    }
+
+    /// The findings of `doctor`.
+    pub fn diagnose(mut self) -> Diagnosis {
+        let obstacle = Some("Talos manages them, so run `talosctl health`".to_owned());
+        self.checks.push(Check { subject: "the members".to_owned(), obstacle });
+        Diagnosis { problems: self.problems, checks: self.checks }
+    }
+}
