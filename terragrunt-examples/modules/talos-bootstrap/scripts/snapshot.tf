@@ -16,6 +16,10 @@ variable "machine_configuration" {
   sensitive   = true
 }
 
+locals {
+  mistakes = provider::etcd::argument_errors({ backup = var.backup }, { backup = { block = "etcd_backup_schedule" } })
+}
+
 resource "etcd_snapshot" "this" {
   recipients   = try(var.backup.recipients, null)
   kms_key_id   = try(var.backup.kms_key_id, null)
@@ -58,6 +62,13 @@ resource "etcd_snapshot" "this" {
     for_each = try(var.backup.passphrase[*], [])
     content {
       value = lookup(var.backup_secrets, "passphrase.value", null)
+    }
+  }
+
+  lifecycle {
+    precondition {
+      condition     = local.mistakes == ""
+      error_message = local.mistakes
     }
   }
 }

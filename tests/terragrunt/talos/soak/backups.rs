@@ -251,7 +251,8 @@ fn a_stream_that_is_cut_stores_nothing_and_a_failing_bucket_leaves_a_local_copy(
     }
     until("etcd is back", || nodes.etcd_shell(11, "etcdctl get a").is_ok())?;
     scene.command("backup luna")?.expect_ok();
-    scene.command("status")?.expect_ok();
+    let status = scene.command("status luna")?;
+    assert!(status.is_ok() && status.text.contains("ready    luna"), "{status}");
 
     // This server cannot store an object below another one.
     let (before, records) = (copies()?, scene.bucket.path("luna/positions"));
@@ -291,6 +292,17 @@ fn a_schedule_outlives_lost_states_and_is_planned_without_root() -> Outcome {
     scene.on_host("systemctl stop etcd-backup-luna.timer")?;
     let plan = scene.cluster.tree.terragrunt(BACKUP, PLAN)?;
     assert_eq!(plan.code, 2, "{plan}");
+
+    // Backups can be turned off after their only host is lost.
+    let tree = &mut scene.cluster.tree;
+    tree.unset("TG_BACKUP_SSH_KEY_FILE");
+    tree.log_in(&scene.site.hosts()[0]);
+    scene.site.hosts()[0].kill()?;
+    let forgetting = "{ forget_unreachable = true, read_only_user = \"drift\" }";
+    for (from, to) in [("{ read_only_user = \"drift\" }", forgetting), (forgetting, "null")] {
+        tree.edit(FILE, from, to)?;
+        tree.terragrunt(BACKUP, APPLY)?.expect_ok();
+    }
     scene.site.down()
 }
 
@@ -300,6 +312,10 @@ fn a_failed_snapshot_stops_an_upgrade_but_no_revert_and_no_new_vm() -> Outcome {
     let (cluster, tree) = (&scene.cluster, &scene.cluster.tree);
     let snapshots = || scene.backups().iter().filter(|key| key.contains("-snapshot")).count();
     tree.pretend_versions("v1.11.5", "1.31.5")?;
+    let misspelt = "backup = { s3 = { prefx = \"staging\" } }";
+    add(tree, misspelt)?;
+    expect_refusal(&cluster.apply()?, "backup.s3");
+    tree.edit(FILE, misspelt, "")?;
     cluster.apply()?.expect_ok();
     assert_eq!(snapshots(), 1);
 
