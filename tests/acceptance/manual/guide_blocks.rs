@@ -97,7 +97,8 @@ fn context() -> String {
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 9] = [
+const ELSEWHERE: [&str; 10] = [
+    "backup = {",
     "proxmox_",
     "module",
     "list \"",
