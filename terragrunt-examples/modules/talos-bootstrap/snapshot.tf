@@ -36,7 +36,7 @@ resource "terraform_data" "snapshot" {
       CLI          = var.observation.cli
       CLUSTER_NAME = var.cluster_name
       BACKUP       = jsonencode(local.backup)
-      SECRETS_FILE = var.backup_secrets_file
+      SECRETS_FILE = var.backup_secrets_file == "" ? "" : abspath(var.backup_secrets_file)
     })
   }
 
