@@ -73,10 +73,12 @@ fn header(fleet: &Fleet) -> Markup {
             p { (worst.remedy()) }
         }
         p.quiet { "etcd status as of " (fleet.seen_at) }
-        ul.totals {
-            li { strong { (ready) " of " (clusters.len()) } "clusters ready" }
-            li { strong { (healthy) " of " (members) } "members healthy" }
-            li { strong { (size(bytes)) } "of data" }
+        @if !clusters.is_empty() {
+            ul.totals {
+                li { strong { (ready) " of " (clusters.len()) } "clusters ready" }
+                li { strong { (healthy) " of " (members) } "members healthy" }
+                li { strong { (size(bytes)) } "of data" }
+            }
         }
     }
 }

@@ -85,7 +85,10 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
     }
     let status = desired.status(observed);
     if found.is_empty() && status != "ready" {
+        let mut records = hosts.clone().filter_map(|(_, _, host)| record(desired, host));
+        let is_superseded = records.any(|record| !record.superseded_by.is_empty());
         found.push(match (hosts.clone().next(), listing_command(desired)) {
+            (Some((_, node, _)), _) if is_superseded => failing(node, status),
             (Some((_, node, _)), _) => failing(node, status).hint(
                 "Read the schedule's log, and correct the cause. Then run \
                  `terraform-provider-etcd backup`, or wait for the timer.",
