@@ -196,7 +196,7 @@ mod soak {
         for (file, kind, body, secret) in [
             ("test.tf", "etcd_snapshot", snapshot, "s3.secret_access_key"),
             ("test_override.tf", "etcd_cluster", restore, "s3.secret_access_key"),
-            ("test_override.tf", "etcd_rbac", user, "the password of user \"guest\""),
+            ("test_override.tf", "etcd_rbac", user, "password of user \"guest\""),
         ] {
             site.write(file, &format!("resource \"{kind}\" \"k8s\" {{\n{body}\n}}\n"))?;
             site.plan()?.expect_output(secret);
