@@ -7,7 +7,7 @@ use lab::{
     bucket::{self, Bucket},
     peers::program::Program,
 };
-use tests::{Outcome, Run, Site, cluster::until, page, workdir};
+use tests::{Outcome, Run, Site, cluster::until, page, read_only::create_user, workdir};
 
 use crate::{
     talos::{
@@ -273,10 +273,7 @@ fn a_schedule_outlives_lost_states_and_is_planned_without_root() -> Outcome {
     fs::rename(secrets, tree.state(CONFIG))?;
     expect_refusal(&scene.run("cd backup; terragrunt apply ~/plan")?, "Mismatch between input");
 
-    let guide = page::code("docs/guides/read-only-login.md", "## 1. Create the user", "shell")?;
-    tree.shell("", "ssh-keygen -t ed25519 -N '' -f drift-key")?.expect_ok();
-    let public = fs::read_to_string(tree.live("drift-key.pub"))?;
-    scene.on_host(&guide[0].replace("PUBLIC_KEY", public.trim()))?;
+    let read_only_key = create_user(&scene.site)?;
     add(tree, "backup = { read_only_user = \"drift\" }")?;
     fs::remove_file(tree.state(BACKUP))?;
     let id = format!("luna@{}", scene.site.hosts()[0].address());
@@ -285,7 +282,7 @@ fn a_schedule_outlives_lost_states_and_is_planned_without_root() -> Outcome {
     assert_eq!(scene.on_host(&format!("sha256sum {KEY}"))?, key);
 
     let tree = &mut scene.cluster.tree;
-    tree.set("TG_BACKUP_SSH_KEY_FILE", &tree.live("drift-key").display().to_string());
+    tree.set("TG_BACKUP_SSH_KEY_FILE", &read_only_key.display().to_string());
     tree.unset("TG_SSH_PRIVATE_KEY_FILE");
     tree.shell("", &format!("rm {SECRETS}"))?.expect_ok();
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();
