@@ -138,6 +138,7 @@ async fn write_only_values_are_in_no_plan_and_no_state() -> Outcome {
     assert!(!lifecycle.state_file().to_string().contains("hush"), "{}", lifecycle.state_file());
     let file = std::fs::read_to_string(plugin.temporary().join("a"))?;
     assert!(!file.contains("hush"), "not even where the provider keeps its things");
+    assert!(lifecycle.plan(&config).await?.state.is_wholly_known(), "a secret is no change");
     plugin.shutdown().await?;
     Ok(())
 }

@@ -228,8 +228,6 @@ impl Resource for Thing {
     async fn plan(&self, change: Change) -> Plan {
         fault(&change.config, "plan");
         let mut planned = change.planned.clone();
-        // What Core proposes still holds write-only values, which no state has.
-        schema().block.nullify_write_only(&mut planned);
         let is_changed = planned != change.prior;
         for name in COMPUTED {
             let is_kept = name == "id" && !change.prior.is_null();

@@ -215,9 +215,12 @@ pub(super) async fn plan(
     request: wire::plan_resource_change::Request,
 ) -> wire::plan_resource_change::Response {
     let prepared = find(rpc, &request.type_name).and_then(|entry| {
+        // With its write-only values, Core's proposal would differ from every state.
+        let mut planned = decode(request.proposed_new_state.as_ref(), &entry.ty)?;
+        entry.schema.block.nullify_write_only(&mut planned);
         let change = Change {
             prior: decode(request.prior_state.as_ref(), &entry.ty)?,
-            planned: decode(request.proposed_new_state.as_ref(), &entry.ty)?,
+            planned,
             config: decode(request.config.as_ref(), &entry.ty)?,
             private: request.prior_private.clone(),
             identity: entry.read_identity(request.prior_identity.as_ref())?,

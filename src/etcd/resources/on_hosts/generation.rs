@@ -85,12 +85,9 @@ pub(super) async fn check_removal<K: Kind>(
 
 /// Plans a new generation if the state has to catch up, or if the update reaches the hosts anyway.
 pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
-    // Core's proposal has the write-only values, which no state has.
-    let mut stored = planned.to_value();
-    M::block().nullify_write_only(&mut stored);
     if age.missed().is_some() {
         planned.common_mut().reports.status = Attr::unknown();
-    } else if planned == prior || without_hosts(prior, &M::of(&stored)).is_some() {
+    } else if planned == prior || without_hosts(prior, planned).is_some() {
         return;
     }
     planned.common_mut().generation = Attr::unknown();
