@@ -1,4 +1,4 @@
-//! The `ExecStop` command of a member: transfers leadership, and then limits the drain (ADR 38).
+//! The `ExecStop` command of a member: transfers leadership, and limits the shutdown (ADR 38).
 
 use std::time::Duration;
 

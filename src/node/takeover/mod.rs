@@ -211,7 +211,7 @@ fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
 /// Stops the previous tool's unit, and ensures that nothing starts it again.
 fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { owner, unit, .. } = request;
-    unit::interrupt(unit, Verb::Stop, request.limits_drain, STOP_TIMEOUT)?;
+    unit::interrupt(unit, Verb::Stop, request.limits_shutdown, STOP_TIMEOUT)?;
     let ledger = Ledger::load(root)?;
     let path = format!("{UNITS}{unit}");
     let is_own = |path: &str| ledger.ownership(path, owner) != Ownership::Unknown;

@@ -1560,7 +1560,7 @@ pub struct ControlUnitRequest {
     pub timeout_ms: u32,
     /// The unit runs a member that is not the leader. End it if it has not drained its connections within 2 s.
     #[prost(bool, tag = "6")]
-    pub limits_drain: bool,
+    pub limits_shutdown: bool,
 }
 /// Nested message and enum types in `ControlUnitRequest`.
 pub mod control_unit_request {
@@ -2320,7 +2320,7 @@ pub struct TakeOverRequest {
     pub stops: bool,
     /// The unit runs a member that is not the leader. End it if it has not drained its connections within 2 s.
     #[prost(bool, tag = "40")]
-    pub limits_drain: bool,
+    pub limits_shutdown: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

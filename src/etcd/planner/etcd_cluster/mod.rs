@@ -39,7 +39,7 @@ pub use change::operation::Operation;
 pub use change::{Change, Desired, Predecessor};
 pub use formats::pki::role::{Role, common_name, is_scope, may_have};
 pub use phases::members::join_members::without_data;
-pub use phases::members::move_leader::{limits_drain, tolerates_short_drain};
+pub use phases::members::move_leader::{limits_shutdown, tolerates_short_shutdown};
 pub use phases::plan::plan;
 pub use phases::recovery::force_new_cluster::written_forced;
 pub use phases::recovery::restore::is_pending as is_restore_pending;

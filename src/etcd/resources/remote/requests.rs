@@ -161,7 +161,7 @@ pub(crate) async fn control_within(
         verb: verb.into(),
         no_block: limit.is_none(),
         timeout_ms: limit.map_or(0, |limit| u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)),
-        limits_drain: false,
+        limits_shutdown: false,
     };
     control_unit(hosts, key, request).await
 }

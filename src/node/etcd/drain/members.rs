@@ -56,8 +56,8 @@ impl Member {
     }
 
     pub(super) fn stop(&self, version: &str) -> Result<(), Failed> {
-        let limits_drain = member::survives_a_crash(version);
-        unit::interrupt(&self.unit(), Verb::Stop, limits_drain, unit::DEFAULT_TIMEOUT).map(drop)
+        let limits_shutdown = member::survives_a_crash(version);
+        unit::interrupt(&self.unit(), Verb::Stop, limits_shutdown, unit::DEFAULT_TIMEOUT).map(drop)
     }
 
     pub(super) fn start(&self) -> Result<(), Failed> {

@@ -51,7 +51,7 @@ pub(crate) fn control(
     };
     let outcome = match request.verb() {
         Verb::Restart | Verb::Stop if !request.no_block => {
-            interrupt(&request.unit, request.verb(), request.limits_drain, limit)?
+            interrupt(&request.unit, request.verb(), request.limits_shutdown, limit)?
         }
         verb => apply_verb(&request.unit, verb, request.no_block, limit)?,
     };
@@ -63,7 +63,7 @@ pub(crate) fn control(
 pub(crate) fn interrupt(
     unit: &str,
     verb: Verb,
-    limits_drain: bool,
+    limits_shutdown: bool,
     limit: Duration,
 ) -> Result<Outcome, Failed> {
     check_name(unit)?;
@@ -73,7 +73,7 @@ pub(crate) fn interrupt(
         return apply_verb_since(unit, before, verb, false, limit, since_ms);
     }
     apply_verb_since(unit, before, verb, true, limit, since_ms)?;
-    if limits_drain {
+    if limits_shutdown {
         end_member(pid);
     }
     stop::wait(unit, pid)?;

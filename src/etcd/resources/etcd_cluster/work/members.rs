@@ -152,7 +152,7 @@ impl ClusterWork<'_> {
             verb: verb.into(),
             no_block: false,
             timeout_ms: START_TIMEOUT_MS,
-            limits_drain: cluster::limits_drain(&held(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(&held(&self.last), key),
         };
         requests::control_unit(self.hosts, key, request).await
     }

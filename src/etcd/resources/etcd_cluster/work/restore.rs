@@ -142,7 +142,7 @@ impl ClusterWork<'_> {
                 owner: self.owner(),
                 unit: names::unit(&self.desired.name, key),
                 verb: verb.into(),
-                limits_drain: cluster::tolerates_short_drain(&held(&self.last), key),
+                limits_shutdown: cluster::tolerates_short_shutdown(&held(&self.last), key),
                 ..ControlUnitRequest::default()
             };
             control_unit(self.hosts, key, request).await

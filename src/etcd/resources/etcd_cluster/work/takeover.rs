@@ -173,7 +173,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            limits_drain: cluster::limits_drain(&held(&self.last), key),
+            limits_shutdown: cluster::limits_shutdown(&held(&self.last), key),
         };
         let response = self.hosts.call(key, "TakeOver", rpc!(take_over, request)).await?;
         Ok(ensured(response.outcome()))

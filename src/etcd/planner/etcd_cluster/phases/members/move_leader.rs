@@ -22,13 +22,13 @@ pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Opti
 
 /// Whether a member's shutdown may be cut short (ADR 38). A leader transfers leadership only at the
 /// end of its shutdown.
-pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
+pub fn limits_shutdown(observed: &Observed, key: &NodeKey) -> bool {
     let is_alone = observed.members().is_some_and(|members| members.len() == 1);
-    tolerates_short_drain(observed, key) && (is_alone || !observed.leads(key))
+    tolerates_short_shutdown(observed, key) && (is_alone || !observed.leads(key))
 }
 
 /// Whether a member's shutdown may be cut short if it needs no successor.
-pub fn tolerates_short_drain(observed: &Observed, key: &NodeKey) -> bool {
+pub fn tolerates_short_shutdown(observed: &Observed, key: &NodeKey) -> bool {
     let is_fragile = observed
         .member(key)
         .is_some_and(|etcd| !formats::etcd::member::survives_a_crash(&etcd.version));
