@@ -1,7 +1,7 @@
 //! The columns and cells of the tables that the terminal and the HTML report share.
 
 use planner::etcd_status::{
-    Authority, Cluster, Fleet, Health, Member, TalosCluster, Timestamp,
+    Authority, Backup, Cluster, Fleet, Health, Member, TalosCluster, Timestamp,
     units::{ago, duration, size, until},
 };
 
@@ -24,8 +24,6 @@ impl<T: Into<String>> From<T> for Cell {
 pub(crate) fn clusters(fleet: &Fleet) -> Table {
     let now = fleet.seen_at;
     let row = |cluster: &Cluster| {
-        let backups = cluster.backups.iter();
-        let last_backup = backups.filter_map(|backup| backup.verified_at).max();
         let (bytes, drift) = (cluster.database_bytes, cluster.drift.len());
         let database =
             (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
@@ -41,7 +39,7 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
             text_or(database, "unknown"),
             text_or(joined(&cluster.alarms), nothing),
             text_or(cluster.next_expiry.as_ref().map(|next| until(next.at.0, now.0)), "unknown"),
-            text_or(last_backup.map(|at| ago(at.0, now.0)), cluster.without_backup("none")),
+            text_or(last_backup(&cluster.backups, fleet), cluster.without_backup("none")),
             text_or((drift > 0).then(|| drift.to_string()), nothing),
         ]
     };
@@ -65,7 +63,6 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
 pub(crate) fn authorities(fleet: &Fleet) -> Table {
     let row = |authority: &Authority| {
         let standbys = authority.standbys.iter().map(|one| format!("{} ({})", one.host, one.state));
-        let last_backup = authority.backups.iter().filter_map(|backup| backup.verified_at).max();
         // Only the host that took a backup has a record of it.
         let without_backup = if authority.backups.is_empty() { "no schedule" } else { "unknown" };
         vec![
@@ -75,7 +72,7 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
             text_or(authority.consumers.as_ref().map(|names| names.len().to_string()), "unknown"),
             text_or(authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)), "unknown"),
             text_or(joined(&standbys.collect::<Vec<_>>()), "none"),
-            text_or(last_backup.map(|at| ago(at.0, fleet.seen_at.0)), without_backup),
+            text_or(last_backup(&authority.backups, fleet), without_backup),
         ]
     };
     Table {
@@ -86,7 +83,6 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
 
 pub(crate) fn talos_clusters(fleet: &Fleet) -> Table {
     let row = |cluster: &TalosCluster| {
-        let last_backup = cluster.backups.iter().filter_map(|backup| backup.verified_at).max();
         let without_backup = if cluster.backups.is_empty() && cluster.problems.is_empty() {
             "disabled"
         } else {
@@ -95,7 +91,7 @@ pub(crate) fn talos_clusters(fleet: &Fleet) -> Table {
         vec![
             Cell::Health(cluster.health),
             cluster.name.as_str().into(),
-            text_or(last_backup.map(|at| ago(at.0, fleet.seen_at.0)), without_backup),
+            text_or(last_backup(&cluster.backups, fleet), without_backup),
         ]
     };
     Table {
@@ -128,4 +124,10 @@ fn text_or(text: Option<String>, fallback: &str) -> Cell {
 
 fn joined(items: &[String]) -> Option<String> {
     Some(items.join(", ")).filter(|text| !text.is_empty())
+}
+
+/// The age of the latest backup of any of these schedules.
+fn last_backup(schedules: &[Backup], fleet: &Fleet) -> Option<String> {
+    let latest = schedules.iter().filter_map(|schedule| schedule.verified_at).max()?;
+    Some(ago(latest.0, fleet.seen_at.0))
 }
