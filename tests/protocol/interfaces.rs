@@ -162,10 +162,15 @@ async fn add_schemas(interface: &mut Interface) -> Outcome {
 }
 
 /// Relies on the layout of `tofu fmt`: a top-level block ends at the first unindented brace.
-fn add_modules(interface: &mut Interface, root: &Path) -> Outcome {
-    for module in fs::read_dir(root.join("terragrunt-examples/modules"))? {
+/// The name of each module in `directory` gets `prefix`.
+fn add_modules(interface: &mut Interface, directory: &Path, prefix: &str) -> Outcome {
+    for module in fs::read_dir(directory)? {
         let module = module?;
-        let name = module.file_name().to_string_lossy().into_owned();
+        if !module.path().is_dir() || module.file_name() == ".terraform" {
+            continue;
+        }
+        let name = format!("{prefix}{}", module.file_name().display());
+        add_modules(interface, &module.path(), &format!("{name}/"))?;
         for file in fs::read_dir(module.path())? {
             let file = file?.path();
             if file.extension().is_none_or(|extension| extension != "tf") {
@@ -230,7 +235,7 @@ async fn current() -> Result<Interface, Failure> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut interface = Interface::new();
     add_schemas(&mut interface).await?;
-    add_modules(&mut interface, &root)?;
+    add_modules(&mut interface, &root.join("terragrunt-examples/modules"), "")?;
     add_commands(&mut interface).await?;
     // Most keys appear only for a running cluster. A planner test keeps this file equal to what is
     // serialized.

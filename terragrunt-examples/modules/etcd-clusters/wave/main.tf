@@ -1,4 +1,12 @@
 # Clusters that are applied in parallel. A failure in one does not stop the others.
+terraform {
+  required_providers {
+    etcd = {
+      source = "etcd-fleet/etcd"
+    }
+  }
+}
+
 variable "clusters" {
   description = "Settings of the etcd-cluster module, by cluster name."
   type        = any
@@ -7,11 +15,13 @@ variable "clusters" {
 variable "issuers" {
   description = "The issuer of the etcd-cluster module, by cluster name."
   type        = any
+  default     = {}
 }
 
 variable "issuer_passwords" {
   description = "The issuer_password of the etcd-cluster module, by cluster name."
   type        = map(string)
+  default     = {}
   ephemeral   = true
 }
 
@@ -66,8 +76,8 @@ module "cluster" {
   for_each = var.clusters
 
   name                      = each.key
-  issuer                    = var.issuers[each.key]
-  issuer_password           = var.issuer_passwords[each.key]
+  issuer                    = merge({ (each.key) = var.issuer }, var.issuers)[each.key]
+  issuer_password           = merge({ (each.key) = var.issuer_password }, var.issuer_passwords)[each.key]
   restore_identity          = var.restore_identity
   restore_passphrase        = var.restore_passphrase
   backup_secrets            = lookup(var.backup_secrets, each.key, {})
