@@ -37,7 +37,7 @@ resource "etcd_step_ca" "this" {
     for_each = local.ca.restore[*]
     content {
       from             = restore.value.from
-      root_fingerprint = try(restore.value.root_fingerprint, null)
+      root_fingerprint = try(coalesce(restore.value.root_fingerprint), local.ca.root_fingerprint)
       kms_endpoint     = try(restore.value.kms_endpoint, null)
       kms_region       = try(restore.value.kms_region, null)
       identity         = var.restore_identity

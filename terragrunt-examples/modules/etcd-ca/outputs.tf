@@ -8,6 +8,11 @@ output "root_certificate" {
   value       = etcd_step_ca.this.root_certificate
 }
 
+output "root_fingerprint" {
+  description = "The SHA-256 fingerprint of the root certificate."
+  value       = etcd_step_ca.this.root_fingerprint
+}
+
 output "intermediate_csr" {
   description = "The certificate signing request for the company CA."
   value       = etcd_step_ca.this.intermediate_csr

@@ -10,6 +10,20 @@ variable "restore" {
   }
 }
 
+variable "root_fingerprint" {
+  description = "The output root_fingerprint, copied after the creation. A restore accepts only this root, even without the state."
+  type        = string
+  default     = null
+}
+
+# A wrong value would otherwise show only in a disaster.
+check "root_fingerprint" {
+  assert {
+    condition     = local.ca.root_fingerprint == null ? true : lower(replace(local.ca.root_fingerprint, "/[:\\s]/", "")) == etcd_step_ca.this.root_fingerprint
+    error_message = "root_fingerprint is not the root of the CA ${local.ca.name}, so a restore would fail. Set it to the output root_fingerprint."
+  }
+}
+
 variable "restore_identity" {
   description = "The age private key that decrypts the backup selected by restore."
   type        = string

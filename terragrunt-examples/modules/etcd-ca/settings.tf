@@ -61,6 +61,7 @@ locals {
     provisioner_name        = var.provisioner_name
     read_only_user          = var.read_only_user
     restore                 = var.restore
+    root_fingerprint        = var.root_fingerprint
     signed_chain            = var.signed_chain
     standbys_renew          = var.standbys_renew
     take_over_unit          = var.take_over_unit

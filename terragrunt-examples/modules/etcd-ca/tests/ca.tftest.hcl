@@ -1,7 +1,8 @@
 mock_provider "etcd" {
   mock_resource "etcd_step_ca" {
     defaults = {
-      status = "ready"
+      status           = "ready"
+      root_fingerprint = "abababababababababababababababababababababababababababababababab"
     }
   }
 }
@@ -15,6 +16,30 @@ run "a_ca_is_protected_by_itself" {
     condition     = etcd_step_ca.this.deletion_protection
     error_message = "deletion protection must be enabled by default"
   }
+}
+
+run "a_restore_gets_the_pinned_root" {
+  command = plan
+  variables {
+    name             = "main"
+    nodes            = { "1" = { host = "10.0.1.10" } }
+    root_fingerprint = "ABABABABABABABABABABABABABABABABABABABABABABABABABABABABABABABAB"
+    restore          = { from = "latest", s3 = { bucket = "acme", region = "eu-central-1" } }
+  }
+  assert {
+    condition     = etcd_step_ca.this.restore.root_fingerprint == var.root_fingerprint
+    error_message = "Any writer of the bucket could choose the root."
+  }
+}
+
+run "warns_about_the_pin_of_another_root" {
+  command = plan
+  variables {
+    name             = "main"
+    nodes            = { "1" = { host = "10.0.1.10" } }
+    root_fingerprint = "0000000000000000000000000000000000000000000000000000000000000000"
+  }
+  expect_failures = [check.root_fingerprint]
 }
 
 run "deprecated_variables_keep_their_meaning" {

@@ -16,7 +16,7 @@ locals {
       "active_node", "backup", "backup_key", "certificate_domain", "default_lifetime", "delete_data", "deletion_protection",
       "forget_unreachable", "hosts", "import_certificate", "import_certificate_file", "import_key_file", "instance", "max_lifetime",
       "may_issue", "min_lifetime", "name", "nodes", "parent_root", "port", "protected", "provisioner_name", "read_only_user",
-      "restore", "signed_chain", "standbys_renew", "take_over_unit", "timeouts",
+      "restore", "root_fingerprint", "signed_chain", "standbys_renew", "take_over_unit", "timeouts",
     ]
     secret = [
       "backup_secrets", "import_key", "issuer_password", "rbac_passwords", "restore_identity", "restore_passphrase",

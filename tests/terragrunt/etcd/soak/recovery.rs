@@ -39,6 +39,7 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
 
     let root = ["output", "-json", "root_certificate"];
     let original = tree.json("etcd/ca", &root)?;
+    let fingerprint = tree.json("etcd/ca", &["output", "-json", "root_fingerprint"])?;
     let first = &site.hosts()[0];
     for (cluster, port, save) in CLUSTERS {
         member(first, cluster, port).etcdctl(&["put", KEY, cluster])?;
@@ -57,6 +58,7 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     let addresses: Vec<_> = new.iter().map(|host| host.address().to_string()).collect();
     tree.set("ETCD_HOSTS", &addresses.join(","));
     tree.set("ETCD_PATRONI_HOSTS", &addresses[2]);
+    expect_only_the_pinned_root(&tree, &fingerprint.to_string())?;
     let script = code(README, "## Disaster recovery", "shell")?.concat() + "../nightly.sh\n";
     follow(&tree, &age, &script)?;
 
@@ -75,6 +77,26 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     follow(&tree, &age, &removal)?;
     assert_eq!(backups(&bucket, "config", "-final.db.age")?.len(), 1);
     site.down()
+}
+
+/// Plans the CA's recovery with an empty state, and leaves its root pinned.
+fn expect_only_the_pinned_root(tree: &Tree, fingerprint: &str) -> Outcome {
+    let plan = |pin: &str| {
+        fs::write(tree.live("etcd/ca/ca.hcl"), format!("locals {{ root_fingerprint = {pin} }}\n"))?;
+        let script = "export TF_VAR_restore_identity=\"$(cat ~/ca-identity.txt)\"
+            ETCD_RESTORE_LOST=true terragrunt plan -no-color 2>&1";
+        tree.shell("etcd/ca", script)
+    };
+    let forget = "terragrunt state pull >~/ca.tfstate && terragrunt state rm etcd_step_ca.this \
+                  etcd_backup_schedule.this";
+    tree.shell("etcd/ca", forget)?.expect_ok();
+    let other = plan(&format!("\"{}\"", "0".repeat(64)))?;
+    assert!(!other.is_ok(), "{other}");
+    let own = plan(fingerprint)?;
+    own.expect_output("CA main will be restored");
+    assert!(own.is_ok() && !own.text.contains("Nothing verifies"), "{own}");
+    tree.shell("etcd/ca", "terragrunt state push -force ~/ca.tfstate")?.expect_ok();
+    Ok(())
 }
 
 #[test]
