@@ -65,6 +65,26 @@ mod soak {
     use super::*;
 
     #[test]
+    fn a_host_that_has_missed_a_restore_returns_and_rejoins() -> Outcome {
+        let operator = Operator::start("missed-restore", 0)?;
+        operator.etcdctl(3, "put /app/color red")?;
+        operator.host(3).kill()?;
+        operator.await_quorum(1)?;
+        let block = operator.blocks((crate::backups::GUIDE, "## 5. Restore"), "terraform")?[0]
+            .replace("restore {", "restore {\ngone_nodes = [\"3\"]");
+        operator.add(CLUSTER, &block)?;
+        operator.apply()?;
+        operator.etcdctl(1, "put /app/color blue")?;
+
+        operator.host(3).boot()?;
+        operator.edit(&block, "")?;
+        operator.site().plan()?.expect_output("has data from before a restore");
+        operator.apply()?;
+        operator.expect_working("blue")?;
+        operator.finish()
+    }
+
+    #[test]
     fn everything_is_destroyed_while_a_host_is_lost() -> Outcome {
         let operator = Operator::start("destroy-lost", 0)?;
         operator.host(2).kill()?;

@@ -183,14 +183,30 @@ impl<'a> ClusterState<'a> {
             && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
     }
 
-    /// Whether a node's member reports a different cluster ID than the quorum does, because its
-    /// data predates a restore.
+    /// Whether a node's data predates a restore, and so has another cluster ID than the quorum.
     pub(crate) fn is_outdated(&self, key: &NodeKey) -> bool {
         let mut others = self.observed_nodes().filter_map(|other| self.member(other));
-        let now = others.find(|etcd| etcd.linearizable);
-        let own = self.member(key).filter(|etcd| !etcd.linearizable);
-        own.zip(now)
-            .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
+        let Some(now) = others.find(|etcd| etcd.linearizable) else { return false };
+        match self.member(key).filter(|own| own.cluster_id != 0) {
+            Some(own) => !own.linearizable && own.cluster_id != now.cluster_id,
+            None => self.has_missed_restore(key),
+        }
+    }
+
+    /// A member that starts without quorum answers no request, so its cluster ID is unknown. But
+    /// it has never served in the restored cluster, and its host lacks the mark of that restore.
+    fn has_missed_restore(&self, key: &NodeKey) -> bool {
+        // A restore names its members at once. One that joins has no name until it has served.
+        let is_unused = matches!(
+            self.standing(key),
+            membership::Standing::Voter(entry) if !entry.has_served && !entry.name.is_empty()
+        );
+        let mark = |node: &NodeKey| self.manifest(node)?.restored;
+        let mut serving = self.healthy_nodes().filter_map(mark).peekable();
+        is_unused
+            && self.has_data(key)
+            && serving.peek().is_some()
+            && serving.all(|theirs| mark(key) != Some(theirs))
     }
 
     /// Whether a node's member cannot run with its data, as after its disk was reverted to a

@@ -221,6 +221,23 @@ mod tests {
     }
 
     #[test]
+    fn a_host_that_has_missed_a_restore_rejoins_although_its_member_does_not_answer() {
+        let rejoins = |has_served, own_trigger| {
+            let mut facts = observed(&desired(3));
+            stop(&mut facts, "3");
+            mark(&mut facts, "3", own_trigger, true);
+            for node in ["1", "2"] {
+                mark(&mut facts, node, "second", true);
+                etcd_mut(&mut facts, node).members[2].has_served = has_served;
+            }
+            plan(&desired(3), &facts).steps.contains(&Step::SetDataAside { node: key("3") })
+        };
+        assert!(rejoins(false, "first"));
+        assert!(!rejoins(false, "second"), "it was restored, and not started yet");
+        assert!(!rejoins(true, "first"), "it has rejoined since");
+    }
+
+    #[test]
     fn an_existing_cluster_keeps_its_data_until_a_restore_is_triggered() {
         let facts = observed(&desired(3));
         assert_eq!(steps(&configuration(None), &facts), [""; 0]);
