@@ -64,7 +64,8 @@ pub(crate) fn authorities(fleet: &Fleet) -> Table {
     let row = |authority: &Authority| {
         let standbys = authority.standbys.iter().map(|one| format!("{} ({})", one.host, one.state));
         // Only the host that took a backup has a record of it.
-        let without_backup = if authority.backups.is_empty() { "no schedule" } else { "unknown" };
+        let lacks_schedule = authority.backups.is_empty() && authority.health != Health::Unknown;
+        let without_backup = if lacks_schedule { "no schedule" } else { "unknown" };
         vec![
             Cell::Health(authority.health),
             authority.name.as_str().into(),

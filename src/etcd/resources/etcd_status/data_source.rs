@@ -23,7 +23,7 @@ pub(crate) struct EtcdStatus(pub(crate) Arc<Shared>);
 /// Reports the current health of clusters and CAs, for `check` blocks and dashboards. An
 /// unreachable host is reported as a problem and does not fail the read.
 ///
-/// ~> These values change on every read. Using them in a resource causes a perpetual diff.
+/// **Note:** These values change on every read. Using them in a resource causes a perpetual diff.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
     /// Hostnames or IP addresses. Every resource that this provider manages on one of these hosts

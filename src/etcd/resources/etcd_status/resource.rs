@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use host::proto::ObserveRequest;
 use model::{Model as _, Problems, Value};
 use planner::{
-    config::node::NodeConfig,
+    config::{common::Common, node::NodeConfig},
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
     lifecycle::{check::Stage, on_hosts::OnHosts},
     name::{Name, NodeKey},
@@ -52,6 +52,7 @@ pub(crate) struct Scope {
 pub(crate) struct Resource {
     pub(crate) desired: Desired,
     pub(crate) nodes: BTreeMap<String, NodeConfig>,
+    pub(super) read_only_user: Option<String>,
 }
 
 #[derive(Clone)]
@@ -65,8 +66,13 @@ pub(crate) enum Desired {
 fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
     // The provider block's checksums are not in the state, so binaries are not compared with them
     // here.
-    let read = K::read(&K::Config::of(values), &Archives::default(), &mut Problems::new());
-    Some(Resource { desired: wrap(Box::new(read.desired?)), nodes: read.nodes.entries })
+    let config = K::Config::of(values);
+    let read = K::read(&config, &Archives::default(), &mut Problems::new());
+    Some(Resource {
+        desired: wrap(Box::new(read.desired?)),
+        nodes: read.nodes.entries,
+        read_only_user: AsRef::<Common>::as_ref(&config).read_only_user.cloned(),
+    })
 }
 
 impl Resource {
