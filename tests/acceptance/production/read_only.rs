@@ -8,7 +8,7 @@ use std::{
 
 use lab::bucket;
 use serde_json::json;
-use tests::{Outcome, Run, cluster::until, read_only::create_user};
+use tests::{Outcome, Run, cluster::until, frozen, read_only::create_user};
 
 use super::{HELPER, Production};
 
@@ -151,6 +151,7 @@ fn the_login_reports_what_root_does_and_can_do_nothing_else() -> Outcome {
     production.admit(Some("drift"))?;
     site.run(&["apply", "-auto-approve", NO_SECRETS])?.expect_ok();
     assert_eq!(processes()?, before);
+    frozen::records::keep_and_check_all("records", &site.hosts()[0], &production.bucket)?;
     assert_eq!(findings(&production.expect_same_reports()?), [""; 0]);
     production
         .as_drift(&mut site.command(&["plan", "-no-color"])?, "")?
@@ -234,6 +235,9 @@ mod soak {
         third.boot()?;
         until("the member is back", || production.member(3).etcdctl(&["get", "key"]).is_ok())?;
         production.expect_unknown()?;
+        let status = site.tool(&["status"])?;
+        assert_eq!(status.code, 1, "{status}");
+        status.expect_output("differs from read_only_user");
 
         site.apply()?.expect_output("remove the read-only login");
         for host in site.hosts() {

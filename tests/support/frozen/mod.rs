@@ -2,6 +2,7 @@
 //! `tests/fixtures/README.md`.
 
 pub mod backup;
+pub mod records;
 pub mod state;
 
 use std::{

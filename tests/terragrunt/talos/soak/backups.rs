@@ -7,7 +7,7 @@ use lab::{
     bucket::{self, Bucket},
     peers::program::Program,
 };
-use tests::{Outcome, Run, Site, cluster::until, page, read_only::create_user, workdir};
+use tests::{Outcome, Run, Site, cluster::until, frozen, page, read_only::create_user, workdir};
 
 use crate::{
     talos::{
@@ -216,6 +216,7 @@ fn the_hosts_certificate_can_only_take_backups_and_is_reissued() -> Outcome {
     tree.terragrunt(BACKUP, APPLY)?.expect_output("issue a certificate for the Talos API");
     scene.on_host(BACK_UP)?;
     tree.terragrunt(BACKUP, PLAN)?.expect_ok();
+    frozen::records::keep_and_check_all("talos-records", &scene.site.hosts()[0], &scene.bucket)?;
 
     add(tree, "backup = null")?;
     tree.terragrunt(BACKUP, APPLY)?.expect_ok();
