@@ -33,6 +33,7 @@ enum Command {
     Report,
     /// Run etcdctl against a cluster's member on this host, with this host's client certificate
     Etcdctl {
+        /// The name of the cluster
         cluster: String,
         /// The arguments of etcdctl
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -48,10 +49,13 @@ enum Command {
     /// Renew a certificate once two thirds of its lifetime have passed
     #[command(args_override_self = true)]
     Renew {
+        /// The certificate, which is replaced
         #[arg(long, value_name = "FILE")]
         certificate: String,
+        /// Its private key
         #[arg(long, value_name = "FILE")]
         key: String,
+        /// The description of its CA, such as /etc/etcd/issuers/main.json
         #[arg(long, value_name = "FILE")]
         issuer: String,
         /// Renew it now
@@ -61,8 +65,10 @@ enum Command {
     // A sudo rule names the cluster, so a repeated option must stay an error.
     /// Sign the CSR on standard input, and print a one-hour client certificate
     Issue {
+        /// The name of the cluster that is to accept it
         #[arg(long)]
         cluster: String,
+        /// The name of the CA on this host
         #[arg(long)]
         ca: String,
     },
@@ -71,19 +77,25 @@ enum Command {
     /// Save the changes since a schedule's last delta
     Delta(Schedule),
     /// Defragment a member's database, if it is needed and all members are healthy
-    Defragment { configuration: String },
+    Defragment {
+        /// The member's configuration file, such as /etc/etcd/etcd-k8s-1-conf.yaml
+        configuration: String,
+    },
     /// For systemd: transfer leadership, and stop the member within seconds
     Stop { configuration: String },
     /// For systemd: note the edited files that a unit is about to load
     RecordStart { unit: String },
     /// Test a schedule's newest backup by restoring it into a temporary member
-    Rehearse { name: String },
-    /// Remove resources that `status` lists from this host, and move their data aside
+    Rehearse {
+        /// The name of the schedule
+        name: String,
+    },
+    /// Remove resources from this host without a quorum check, and move their data aside
     Leave {
-        /// The name and the ID of each
+        /// The name and the ID of each resource, as `status` prints them
         #[arg(required = true, num_args = 2.., value_names = ["OWNER", "ID"])]
         resources: Vec<String>,
-        /// The host was replaced: also remove their backup schedules, and a CA that lists consumers
+        /// The host was replaced: also remove their backup schedules, and a CA that lists clusters
         #[arg(long)]
         forgotten: bool,
     },
@@ -111,6 +123,11 @@ struct Schedule {
     now: bool,
 }
 
+/// The commands and flags, from which `docs/guides/etcd-node.md` is generated.
+pub fn definition() -> clap::Command {
+    Command::command()
+}
+
 fn parse_duration(text: &str) -> Result<Duration, String> {
     let invalid = || format!("it is not a duration such as 30m.{}", duration::spelling(text));
     duration::milliseconds(text).map(Duration::from_millis).ok_or_else(invalid)
@@ -125,7 +142,7 @@ fn information(args: &[&str]) -> Option<String> {
         [name, "--help" | "-h"] => name,
         _ => return None,
     };
-    let mut all = Command::command();
+    let mut all = definition();
     all.build();
     Some(all.find_subcommand(name).cloned().unwrap_or(all).render_help().to_string())
 }

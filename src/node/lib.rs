@@ -51,4 +51,4 @@ pub mod proto {
     include!("gen/node.rs");
 }
 
-pub use cli::main;
+pub use cli::{definition, main};

@@ -1,4 +1,4 @@
-//! The command reference in `docs/guides/cli.md` is generated from the clap definitions.
+//! The references of both binaries' commands are generated from the clap definitions.
 
 use std::{fmt::Write as _, fs};
 
@@ -6,19 +6,18 @@ use clap::{Arg, Command};
 
 use crate::{check, root};
 
-const PAGE: &str = "guides/cli.md";
+/// These flags have one section, instead of a row under each command.
+const SSH_OPTIONS: &str = "SSH options";
 
-/// The text above this line is written by hand.
-const MARKER: &str =
-    "<!-- The rest of this page is generated from src/etcd/resources/command/arguments.rs. -->\n";
+/// The commands of the helper that only systemd and the provider run.
+const INTERNAL: [&str; 5] = ["report", "stop", "record-start", "proxy", "serve"];
 
 fn syntax(argument: &Arg) -> String {
-    let names = argument.get_value_names().unwrap_or_default();
-    let value = names.first().map_or("", |name| name.as_str());
+    let value = argument.get_value_names().unwrap_or_default().join(" ");
     match argument.get_long() {
         Some(flag) if argument.get_action().takes_values() => format!("--{flag} {value}"),
         Some(flag) => format!("--{flag}"),
-        None => value.to_owned(),
+        None => value,
     }
 }
 
@@ -43,17 +42,10 @@ fn description(argument: &Arg) -> String {
     text
 }
 
-fn section(command: &mut Command) -> String {
-    let usage = command.render_usage().to_string();
-    let mut text = format!(
-        "\n## {}\n\n{}.\n\n```text\n{}\n```\n",
-        command.get_name(),
-        command.get_about().expect("every command has a help text"),
-        usage.trim_start_matches("Usage: ")
-    );
-    let arguments = command.get_arguments();
-    for (index, argument) in arguments.filter(|argument| argument.get_id() != "help").enumerate() {
-        if index == 0 {
+fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
+    let mut text = String::new();
+    for argument in arguments.filter(|argument| argument.get_id() != "help") {
+        if text.is_empty() {
             text += "\n| Argument | Description |\n|---|---|\n";
         }
         let _ = writeln!(text, "| `{}` | {} |", syntax(argument), description(argument));
@@ -61,15 +53,46 @@ fn section(command: &mut Command) -> String {
     text
 }
 
-#[test]
-fn the_cli_reference_matches_the_definitions() {
-    let mut definition = provider::command::definition();
+fn is_for_ssh(argument: &Arg) -> bool {
+    argument.get_help_heading() == Some(SSH_OPTIONS)
+}
+
+fn section(command: &Command) -> String {
+    let uses_ssh = command.get_arguments().any(is_for_ssh);
+    format!(
+        "\n## {}\n\n{}.{}\n\n```text\n{}\n```\n{}",
+        command.get_name(),
+        command.get_about().expect("every command has a help text"),
+        if uses_ssh { " It also takes the [SSH options](#ssh-options)." } else { "" },
+        command.clone().render_usage().to_string().trim_start_matches("Usage: "),
+        table(command.get_arguments().filter(|argument| !is_for_ssh(argument))),
+    )
+}
+
+/// The text above the marker of `page` is not generated.
+fn check_reference(page: &str, source: &str, mut definition: Command, omitted: &[&str]) {
     definition.clone().debug_assert();
     definition.build();
-    let page = fs::read_to_string(root().join("docs").join(PAGE)).expect("the page");
-    let (introduction, _) = page.split_once(MARKER).expect("the marker");
-    let commands = definition.get_subcommands_mut();
-    let sections: String =
-        commands.filter(|command| command.get_name() != "help").map(section).collect();
-    check(PAGE, &format!("{introduction}{MARKER}{sections}"));
+    let marker = format!("<!-- The rest of this page is generated from {source}. -->\n");
+    let mut text = fs::read_to_string(root().join("docs").join(page)).expect("the page");
+    text.truncate(text.find(&marker).expect("the marker") + marker.len());
+    let commands = definition.get_subcommands().filter(|command| !command.is_hide_set());
+    text.extend(commands.filter(|command| !omitted.contains(&command.get_name())).map(section));
+    let status = definition.find_subcommand("status").expect("both binaries have it");
+    let options = table(status.get_arguments().filter(|argument| is_for_ssh(argument)));
+    if !options.is_empty() {
+        let _ = write!(text, "\n## {SSH_OPTIONS}\n{options}");
+    }
+    check(page, &text);
+}
+
+#[test]
+fn the_cli_reference_matches_the_definitions() {
+    let source = "src/etcd/resources/command/arguments.rs";
+    check_reference("guides/cli.md", source, provider::command::definition(), &["help"]);
+}
+
+#[test]
+fn the_reference_of_the_helper_matches_the_definitions() {
+    check_reference("guides/etcd-node.md", "src/node/cli.rs", node::definition(), &INTERNAL);
 }

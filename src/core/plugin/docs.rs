@@ -54,7 +54,7 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     }
     text.push_str("## Schema\n\n");
     if groups.is_empty() {
-        block(&mut text, &schema.block, "");
+        block(&mut text, &schema.block, "", &mut Vec::new());
     } else {
         grouped(&mut text, &schema.block, groups);
     }
@@ -102,8 +102,32 @@ fn first_sentence(text: &str) -> &str {
     line.find(". ").map_or(line, |end| &line[..=end])
 }
 
+/// The nested blocks that a page has rendered so far, with their paths.
+type Rendered<'a> = Vec<(String, &'a Block)>;
+
+/// Fewer attributes are easier to read again than to look up.
+const MIN_REPEATED: usize = 5;
+
+/// Takes the attributes that an earlier block describes, and returns a line that refers to it.
+fn take_repeated(attributes: &mut Vec<&Attribute>, rendered: &Rendered<'_>) -> Option<String> {
+    // What the earlier description adds, which may only be an environment variable.
+    fn addition<'a>(earlier: &'a Block, own: &Attribute) -> Option<&'a str> {
+        let rest = earlier.attribute(own.name)?.description.strip_prefix(&own.description)?;
+        (rest.is_empty() || rest.starts_with(" Can also be set with")).then_some(rest)
+    }
+    let (path, earlier) = rendered.iter().find(|(_, earlier)| {
+        attributes.iter().filter_map(|own| addition(earlier, own)).count() >= MIN_REPEATED
+    })?;
+    let repeated: Vec<_> =
+        attributes.extract_if(.., |own| addition(earlier, own).is_some()).collect();
+    let is_equal = repeated.iter().all(|own| addition(earlier, own) == Some(""));
+    let exception = if is_equal { "" } else { ", without its environment variables" };
+    let names: Vec<_> = repeated.iter().map(|own| own.name).collect();
+    Some(format!("- `{}`: As in [`{path}`](#{}){exception}.\n", names.join("`, `"), anchor(path)))
+}
+
 /// Renders the attributes of a block, grouped by mode, and then a section for each nested block.
-fn block(text: &mut String, block: &Block, parent: &str) {
+fn block<'a>(text: &mut String, block: &'a Block, parent: &str, rendered: &mut Rendered<'a>) {
     let groups = [
         ("Required", vec![Mode::Required]),
         ("Optional", vec![Mode::Optional, Mode::OptionalComputed]),
@@ -118,6 +142,7 @@ fn block(text: &mut String, block: &Block, parent: &str) {
             continue;
         }
         let _ = write!(text, "### {heading}\n\n");
+        text.extend(take_repeated(&mut found, rendered));
         for attribute in found {
             line(text, attribute, None);
         }
@@ -126,7 +151,8 @@ fn block(text: &mut String, block: &Block, parent: &str) {
         }
         text.push('\n');
     }
-    block_sections(text, block, parent);
+    rendered.extend((!parent.is_empty()).then(|| (parent.to_owned(), block)));
+    block_sections(text, block, parent, rendered);
 }
 
 /// Summarises the first group, and links to the others.
@@ -173,7 +199,7 @@ fn grouped(text: &mut String, block: &Block, groups: &[Group<'_>]) {
         }
         text.push('\n');
     }
-    block_sections(text, block, "");
+    block_sections(text, block, "", &mut Vec::new());
 }
 
 /// By convention, a page describes `timeouts` last.
@@ -198,7 +224,12 @@ fn block_line(text: &mut String, nested: &NestedBlock, parent: &str) {
     );
 }
 
-fn block_sections(text: &mut String, block: &Block, parent: &str) {
+fn block_sections<'a>(
+    text: &mut String,
+    block: &'a Block,
+    parent: &str,
+    rendered: &mut Rendered<'a>,
+) {
     for nested in nested_blocks(block) {
         let path = join(parent, nested.name);
         let _ = write!(text, "<a id=\"{}\"></a>\n## `{path}`\n\n", anchor(&path));
@@ -206,7 +237,7 @@ fn block_sections(text: &mut String, block: &Block, parent: &str) {
         if first_sentence(description) != description {
             let _ = write!(text, "{description}\n\n");
         }
-        self::block(text, &nested.block, &path);
+        self::block(text, &nested.block, &path, rendered);
     }
 }
 
