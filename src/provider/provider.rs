@@ -33,7 +33,7 @@ use crate::helper;
 /// `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and `ETCD_SSH_KNOWN_HOSTS` instead. The [SSH
 /// guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.
 ///
-/// ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each
+/// **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each
 /// node, or enable `trust_on_first_use`.
 #[derive(Clone, Default, PartialEq, Model)]
 struct Config {

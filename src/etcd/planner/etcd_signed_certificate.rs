@@ -19,7 +19,7 @@ pub const READY: &str = "ready";
 /// [pod](../guides/certificates.md#certificates-for-pods). The private key stays with the client,
 /// and the provider sets all names.
 ///
-/// ~> **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
+/// **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
     #[tf(computed, description = ID)]

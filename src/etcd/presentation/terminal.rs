@@ -14,8 +14,6 @@ use crate::{
     tables::{self, Cell, Table},
 };
 
-const GUIDES: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides";
-
 /// The first lines of a report with a problem: the worst one, and what to do.
 pub fn headline(fleet: &Fleet) -> String {
     let text = |worst: Symptom| format!("{}.\n{}", worst.sentence, worst.remedy());
@@ -114,8 +112,8 @@ fn instructions(action: &Action, cli: &str, ssh: &dyn Fn(&str) -> String) -> Vec
     match action {
         Action::Run(command) => vec![command.clone()],
         Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
-        Action::RecoverQuorum => vec![format!("{GUIDES}/when-hosts-die.md#quorum-is-lost")],
-        Action::RestoreBackup => vec![format!("{GUIDES}/backup-and-restore.md#5-restore")],
+        Action::RecoverQuorum => vec!["See docs/guides/when-hosts-die.md#quorum-is-lost".into()],
+        Action::RestoreBackup => vec!["See docs/guides/backup-and-restore.md#5-restore".into()],
         Action::Resume(host) => vec![format!("{} sudo {TIMER_HELPER} resume", ssh(host))],
         Action::CheckSsh(host) => vec![format!("{} uptime", ssh(host))],
         Action::Inspect { host, command } => vec![format!("{} sudo {command}", ssh(host))],

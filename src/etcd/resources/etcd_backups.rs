@@ -28,7 +28,7 @@ pub(crate) struct EtcdBackups;
 #[tf(description = format!(
     "Lists the complete backups of a cluster in an S3 bucket. Use it to choose a \
      backup to restore, or to check that the latest backup is \
-     recent.\n\nCredentials come from {AWS_CREDENTIALS}.\n\n~> **Note:** The \
+     recent.\n\nCredentials come from {AWS_CREDENTIALS}.\n\n**Note:** The \
      result changes with every new backup. Using it in a resource argument causes \
      a diff after each one."
 ))]

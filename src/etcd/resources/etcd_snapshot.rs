@@ -38,7 +38,7 @@ use crate::{
 /// so the hosts need no access to the bucket. For regular backups, use
 /// [`etcd_backup_schedule`](backup_schedule.md).
 ///
-/// ~> **Note:** The provider never deletes a snapshot, even when this resource is destroyed or
+/// **Note:** The provider never deletes a snapshot, even when this resource is destroyed or
 /// takes a new one.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {

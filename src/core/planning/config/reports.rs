@@ -14,8 +14,8 @@ pub struct Reports {
     /// planned as empty, so any drift appears in the plan and the apply repairs it.
     #[tf(computed)]
     pub drift: List<String>,
-    /// In a plan, the steps that the apply will perform, in order, except that a cluster's current
-    /// leader is always restarted last. After the apply, the record of the last change.
+    /// In a plan, the steps that the apply will perform. After the apply, the record of the last
+    /// change. Each step starts with the number of its change, which counts from the creation.
     #[tf(computed)]
     pub change_plan: List<String>,
     /// `ready`, or a short description of what is wrong. It starts with `incomplete` if the

@@ -42,9 +42,9 @@ pub struct RestoreConfig {
     #[tf(optional)]
     pub trigger: Attr<String>,
     /// Keys of nodes whose hosts are permanently lost. The restore skips these nodes and requires
-    /// all others to be reachable, because a member that kept running could serve the old data. A
-    /// listed host that comes back rejoins the cluster. If all nodes are listed and have new hosts,
-    /// the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).
+    /// all others to be reachable, because a member that kept running could serve the old data.
+    /// For the same reason, keep the listed hosts powered off. If all nodes are listed and have new
+    /// hosts, the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).
     #[tf(optional)]
     pub gone_nodes: List<String>,
     /// Arbitrary string, such as the addresses of the new hosts. A block that remains from a

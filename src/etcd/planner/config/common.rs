@@ -40,7 +40,7 @@ pub struct Common {
     pub problems: List<String>,
     /// Increases with each completed apply that reaches the hosts, which record it too. A [state
     /// that is behind them](../guides/many-clusters.md#when-a-state-is-out-of-date) cannot change
-    /// or destroy the resource. After an import, it is null until the next such apply.
+    /// or destroy the resource. An import takes the number from the hosts.
     #[tf(computed)]
     pub generation: Attr<i64>,
     #[tf(computed, description = HOST_KEYS)]

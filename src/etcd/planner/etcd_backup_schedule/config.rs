@@ -21,7 +21,7 @@ use crate::{
 /// Destroying this resource removes the timers and keeps the backups. See [Backup and
 /// restore](../guides/backup-and-restore.md).
 ///
-/// ~> **Note:** A backup can be restored only with the age private key of one of its `recipients`,
+/// **Note:** A backup can be restored only with the age private key of one of its `recipients`,
 /// its passphrase or its KMS key. Store private keys away from the cluster's hosts.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
@@ -127,7 +127,7 @@ pub struct RetentionConfig {
 /// the result with the backup's manifest, and deletes the member. A failed test is reported as
 /// drift. It requires `s3` and a cluster of at least three members.
 ///
-/// ~> **Note:** The host of `node` must be able to decrypt backups, so an attacker who controls
+/// **Note:** The host of `node` must be able to decrypt backups, so an attacker who controls
 /// that host can read them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct RehearsalConfig {

@@ -21,7 +21,7 @@ pub(super) const DIRECTORY: &str = "/etc/etcd-client/ssl";
 /// For a certificate that is needed only during a plan or an apply, use the [ephemeral
 /// resource](../ephemeral-resources/client_certificate.md).
 ///
-/// ~> **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the
+/// **Note:** Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the
 /// cluster still accepts a copy of them.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {

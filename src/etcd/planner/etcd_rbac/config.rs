@@ -25,7 +25,7 @@ const NODES: &str = "The hosts of the members, under the cluster's node keys. De
 /// The resource is authoritative: it deletes users, roles and permissions that it does not list,
 /// except the user `root` and the role `root`. Use only one for each cluster.
 ///
-/// ~> **Note:** Destroying this resource changes nothing in etcd. To disable authentication, apply
+/// **Note:** Destroying this resource changes nothing in etcd. To disable authentication, apply
 /// `enabled = false`.
 #[derive(Clone, Default, PartialEq, Model)]
 pub struct Config {

@@ -17,7 +17,7 @@ use crate::{
 /// The CA's private keys and passwords are generated on the active node and never reach the state.
 /// Standby nodes receive copies that are encrypted from host to host.
 ///
-/// ~> **Note:** The state cannot restore a lost CA. Add a standby node, or back up the keys with
+/// **Note:** The state cannot restore a lost CA. Add a standby node, or back up the keys with
 /// the `issuer` argument of [`etcd_backup_schedule`](backup_schedule.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {

@@ -113,7 +113,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
     let findings = Diagnosis { problems: findings.into(), checks: checks.into() };
     expect![[r#"
         critical  quorum is lost
-                    https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#quorum-is-lost
+                    See docs/guides/when-hosts-die.md#quorum-is-lost
         warning   a unit is stopped
                     terraform plan
                     terraform apply
@@ -126,7 +126,8 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
 
         Checked members.
         Could not check backups: the listing failed.
-    "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", &ssh, Style::Plain));
+    "#]]
+    .assert_eq(&diagnosis("k8s", &findings, "terraform", &ssh, Style::Plain));
     assert!(
         diagnosis("k8s", &Diagnosis::default(), "tofu", &ssh, Style::Plain)
             .starts_with("No problems found")

@@ -25,7 +25,7 @@ pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
 /// run. Neither the certificate nor its private key is stored in the state or the plan, and the
 /// certificate cannot be renewed.
 ///
-/// ~> **Note:** Every plan and every apply requests a new certificate, so the CA's active node must
+/// **Note:** Every plan and every apply requests a new certificate, so the CA's active node must
 /// be reachable over SSH.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {

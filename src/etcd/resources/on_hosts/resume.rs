@@ -1,4 +1,4 @@
-//! Creations that have finished on the hosts, and whose results Core may have discarded (ADR 33).
+//! Creations that have finished on the hosts, and whose results Core may have discarded (ADR 5).
 
 use planner::lifecycle::{
     creation::finished,

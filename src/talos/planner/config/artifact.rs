@@ -11,9 +11,9 @@ use super::{common::Common, handle::Handle};
 /// -> Set `provider = etcd` in the resource block, because the type name does not start with
 /// `etcd_`.
 ///
-/// ~> If the state is lost, the next apply adopts existing tags, and existing files whose size
-/// matches. It never removes adopted files. Import the files on Proxmox storages to have the
-/// resource own them again.
+/// **Note:** If the state is lost, the next apply adopts existing tags, and existing files
+/// whose size matches. It never removes adopted files. Import the files on Proxmox storages to have
+/// the resource own them again.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
     /// Talos version, such as `v1.11.5`. The `v` prefix is optional.

@@ -80,8 +80,8 @@ pub enum Unavailable {
     SeveralClusters(Vec<String>),
     #[error(
         "this Talos cluster may have been bootstrapped without its data, so the backups with \
-         \"empty\" in their names may lack it: set from to the backup that you want. One for each \
-         history, newest first: {}", .0.join(", ")
+         \"empty\" in their names may lack it: set --from to the backup that you want. One for \
+         each history, newest first: {}", .0.join(", ")
     )]
     Emptied(Vec<String>),
     #[error(

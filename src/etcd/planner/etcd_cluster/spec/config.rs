@@ -19,7 +19,7 @@ use crate::{
 /// Upgrades, membership changes and configuration changes are rolled out one member at a time, and
 /// only while the other members have quorum. `change_plan` lists the steps in the plan.
 ///
-/// ~> **Note:** A cluster with fewer than three members loses quorum whenever a member restarts.
+/// **Note:** A cluster with fewer than three members loses quorum whenever a member restarts.
 /// Use three or five members in production.
 ///
 /// !> **Warning:** Changing `restore.trigger` stops the cluster and replaces its data. All writes

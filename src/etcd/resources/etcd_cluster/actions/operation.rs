@@ -237,7 +237,7 @@ impl Action for OperationAction {
             version: 0,
             block: Block {
                 description: format!(
-                    "{summary}\n\n~> **Note:** {effect}\n\nThe action repairs no drift, and uses \
+                    "{summary}\n\n**Note:** {effect}\n\nThe action repairs no drift, and uses \
                      the cluster's `timeouts.update`. It needs Terraform 1.14 or later; see [Run \
                      a one-off operation](../guides/maintenance.md#run-a-one-off-operation)."
                 ),

@@ -21,7 +21,7 @@ use crate::{
 const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and prints its \
                            location. It has the destinations and the encryption of [the resource \
                            `etcd_snapshot`](../resources/snapshot.md), but records nothing in the \
-                           state.\n\n~> **Note:** Set write-only attributes from ephemeral \
+                           state.\n\n**Note:** Set write-only attributes from ephemeral \
                            values. Terraform stores any other value of an action in a saved \
                            plan.\n\nThe action needs Terraform 1.14 or later; see [Run a one-off \
                            operation](../guides/maintenance.md#run-a-one-off-operation).";
