@@ -23,6 +23,25 @@ pub fn code(page: &str, heading: &str, language: &str) -> Result<Vec<String>, Bo
     Ok(blocks(&section(page, heading)?, language))
 }
 
+/// Like [`code`], for the quickstart's cluster `demo` in place of the guides' `k8s`.
+pub fn demo_code(page: &str, heading: &str, language: &str) -> Result<Vec<String>, Box<dyn Error>> {
+    Ok(blocks(&section(page, heading)?.replace("k8s", "demo"), language))
+}
+
+/// Compares a section's block of text with a command's output, or rewrites it under
+/// `UPDATE_EXPECT`.
+pub fn expect_text(page: &str, heading: &str, output: &str) -> Result<(), Box<dyn Error>> {
+    let section = section(page, heading)?;
+    let shown = blocks(&section, "text").concat();
+    if std::env::var_os("UPDATE_EXPECT").is_none() {
+        assert!(shown == output, "run this test with UPDATE_EXPECT=1, for {page} lacks:\n{output}");
+        return Ok(());
+    }
+    let updated = section.replace(&format!("```text\n{shown}"), &format!("```text\n{output}"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
+    Ok(fs::write(&path, fs::read_to_string(&path)?.replace(&section, &updated))?)
+}
+
 /// The blocks of code in this language in a text.
 pub fn blocks(text: &str, language: &str) -> Vec<String> {
     let mut blocks = Vec::new();

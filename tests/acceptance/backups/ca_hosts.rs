@@ -14,9 +14,8 @@ fn a_replaced_host_uploads_nothing_and_a_current_one_refills_the_bucket() -> Out
     let (site, hosts) = (&scene.site, scene.site.hosts());
     let schedule =
         code("docs/guides/when-hosts-die.md", "## Back up the CA", "terraform")?.concat();
-    let schedule =
-        filled(&schedule.replace("acme-etcd-ca", "acme-etcd"), &scene.bucket, &scene.age)
-            .replace("  s3 {", "  schedule = \"yearly\"\n  secrets_version = 1\n  s3 {");
+    let schedule = filled(&schedule, &scene.bucket, &scene.age)
+        .replace("  s3 {", "  schedule = \"yearly\"\n  secrets_version = 1\n  s3 {");
     let (without_cluster, _) =
         scene.main.split_once("resource \"etcd_cluster\"").ok_or("a cluster")?;
     let apply_with_standby = |node: u8| -> Outcome {

@@ -69,6 +69,11 @@ provider "etcd" {
 }
 variable "unknown" {
 }
+resource "etcd_cluster" "k8s" {
+  name   = "k8s"
+  nodes  = var.unknown
+  issuer = etcd_step_ca.main.issuer
+}
 resource "etcd_rbac" "k8s" {
   cluster = etcd_cluster.k8s.cluster
   roles   = var.unknown
@@ -84,26 +89,20 @@ fn context() -> String {
              var.unknown\nactive_node = \"1\"\n}}"
         );
     }
-    for name in ["k8s", "demo"] {
-        let _ = writeln!(
-            text,
-            "resource \"etcd_cluster\" \"{name}\" {{\nname = \"{name}\"\nnodes = \
-             var.unknown\nissuer = etcd_step_ca.main.issuer\n}}"
-        );
-    }
     text + "resource \"etcd_backup_schedule\" \"partial\" {\nname = \"k8s\"\ncluster = \
             etcd_cluster.k8s.cluster\nsecrets_version = 1\n}\n"
 }
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their
 /// syntax is checked here.
-const ELSEWHERE: [&str; 10] = [
+const ELSEWHERE: [&str; 11] = [
+    "client_hosts",
     "backup = {",
     "proxmox_",
     "module",
     "list \"",
     "provider_installation",
-    "backup_secrets",
+    "secrets = {",
     "artifact_overrides",
     "nameservers",
     "controlplane_patches",

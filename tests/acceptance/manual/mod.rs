@@ -4,4 +4,6 @@ pub(crate) mod examples;
 pub(crate) mod fleet;
 pub(crate) mod guide_blocks;
 pub(crate) mod installation;
+mod plans;
+mod production;
 pub(crate) mod quickstart;

@@ -3,7 +3,7 @@
 use std::{error::Error, fs};
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, page::code};
+use tests::{Outcome, Site, page::demo_code};
 
 use crate::pki::renewal::forced;
 
@@ -32,13 +32,13 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     shell(host, "root", "useradd -m ada; useradd -m eve")?;
     let plain = fs::read_to_string(site.directory().join("main.tf"))?;
     let ca = "resource \"etcd_step_ca\" \"main\" {\n";
-    let may_issue = code(GUIDE, "## Certificates for operators", "terraform")?.concat();
+    let may_issue = demo_code(GUIDE, "## Certificates for operators", "terraform")?.concat();
     site.write("main.tf", &plain.replace(ca, &format!("{ca}{may_issue}")))?;
-    site.write("run.tf", &code(GUIDE, "## Certificates for CI", "terraform")?.concat())?;
+    site.write("run.tf", &demo_code(GUIDE, "## Certificates for CI", "terraform")?.concat())?;
     site.apply()?.expect_ok();
     keeps_no_key(&site)?;
 
-    let commands = code(GUIDE, "## Certificates for operators", "shell")?
+    let commands = demo_code(GUIDE, "## Certificates for operators", "shell")?
         .concat()
         .replace("ssh 10.0.1.10 ", "");
     let commands = commands.replace("10.0.1.10", &host.address().to_string());
@@ -50,14 +50,15 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     )?;
     gets_no_more(&site)?;
 
-    let timers = shell(host, "root", &code(GUIDE, "## Renew certificates", "shell")?.concat())?;
+    let timers =
+        shell(host, "root", &demo_code(GUIDE, "## Renew certificates", "shell")?.concat())?;
     assert!(timers.contains("3 timers listed"), "{timers}");
     meets_faults_at_renewal(host)?;
     shell(host, "root", "echo 'eve ALL=ALL' >> /etc/sudoers.d/etcd-issue-main")?;
     site.write("main.tf", &plain)?;
     site.write(
         "main.tf",
-        &site.with(&code(GUIDE, "## Renew certificates", "terraform")?.concat())?,
+        &site.with(&demo_code(GUIDE, "## Renew certificates", "terraform")?.concat())?,
     )?;
     let apply = site.apply()?;
     apply.expect_ok();

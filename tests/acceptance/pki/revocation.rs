@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, cluster::until, frozen, page::code};
+use tests::{Outcome, Site, cluster::until, frozen, page::demo_code};
 
 use crate::pki::signed_certificates::deliver;
 
@@ -90,9 +90,9 @@ mod soak {
         let [first, _, third, _] = site.hosts() else {
             return Err("four hosts".into());
         };
-        let request = code(SIGNED, "### Sign a request", "shell")?.concat();
+        let request = demo_code(SIGNED, "### Sign a request", "shell")?.concat();
         site.write("app.csr", &shell(first, &format!("{request}cat app.csr"))?)?;
-        let signed = code(SIGNED, "### Sign a request", "terraform")?.concat();
+        let signed = demo_code(SIGNED, "### Sign a request", "terraform")?.concat();
         site.write("app.tf", &signed.replace('}', "revoke_on_destroy = true\n}"))?;
         client(&site, "1")?;
         configure(&site, &[1, 2, 3], "")?;

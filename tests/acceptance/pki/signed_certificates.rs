@@ -4,7 +4,7 @@ use std::{error::Error, fs};
 
 use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
-use tests::{Outcome, Site, frozen, page::code};
+use tests::{Outcome, Site, frozen, page::demo_code};
 
 const GUIDE: &str = "docs/guides/certificates.md";
 const CERTIFICATE: &str = "etcd_signed_certificate.app";
@@ -27,13 +27,13 @@ pub(crate) fn deliver(site: &Site, host: &Host) -> Result<Json, Box<dyn Error>> 
 fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     let site = Site::prepared("signed", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     let host = &site.hosts()[0];
-    let request = code(GUIDE, "### Sign a request", "shell")?.concat().replace(
+    let request = demo_code(GUIDE, "### Sign a request", "shell")?.concat().replace(
         "/CN=any",
         "/CN=root -addext subjectAltName=DNS:main.ca.etcd.internal -addext \
          basicConstraints=CA:TRUE",
     );
     site.write("app.csr", &shell(host, &format!("{request}cat app.csr"))?)?;
-    let resource = code(GUIDE, "### Sign a request", "terraform")?.concat();
+    let resource = demo_code(GUIDE, "### Sign a request", "terraform")?.concat();
     site.write("app.tf", &resource.replace("= \"app\"", "= \"root\""))?;
     site.plan()?.expect_output("Reserved common name");
     site.write("app.tf", &resource)?;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use property::assert_error;
-use tests::{Outcome, Site, page::code};
+use tests::{Outcome, Site, page::demo_code};
 
 use crate::{
     lifecycle::killed::{Kill, apply_and_kill, apply_with_kills},
@@ -74,7 +74,7 @@ impl Client<'_> {
 
 /// Creates the next CA, and returns the configuration for each further step of the guide.
 fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
-    let steps = code(GUIDE, "## Rotate the CA", "terraform")?;
+    let steps = demo_code(GUIDE, "## Rotate the CA", "terraform")?;
     site.write("next.tf", &steps[0].replace("10.0.1.12", &site.hosts()[1].address().to_string()))?;
     site.apply()?.expect_ok();
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
@@ -101,9 +101,9 @@ fn three_applies_refuse_no_client() -> Outcome {
     let site = Site::running("both-cas")?;
     let third = &site.hosts()[2];
     third.root_text(&["sh", "-ec", SERVICE])?;
-    let app = code("docs/guides/clients.md", "## Connect an application", "terraform")?
+    let app = demo_code("docs/guides/clients.md", "## Connect an application", "terraform")?
         .concat()
-        .replace("10.0.2.10", &third.address().to_string());
+        .replace("10.0.1.21", &third.address().to_string());
     site.write("app.tf", &app.replace("\n}", "\nreload_unit = \"app.service\"\n}"))?;
     let steps = prepare(&site)?;
     let keep = format!(

@@ -4,7 +4,7 @@ use std::{error::Error, fs, thread, time::Duration};
 
 use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
-use tests::{Outcome, Site, cluster::until, page::code, writer::record};
+use tests::{Outcome, Site, cluster::until, page::demo_code, writer::record};
 
 use crate::operations::{maintenance::HELPER, nodes::on};
 
@@ -14,7 +14,7 @@ pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"]
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second
 /// database host.
 fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
-    let members = site.hosts().iter().zip(["10.0.1.11", "10.0.1.12", "10.0.1.13"]);
+    let members = site.hosts().iter().zip(["10.0.1.10", "10.0.1.11", "10.0.1.12"]);
     let hosts = members.chain(databases.iter().zip(["10.0.1.21", "10.0.1.22"]));
     hosts.fold(text.to_owned(), |text, (host, address)| {
         text.replace(address, &host.address().to_string())
@@ -66,9 +66,9 @@ pub(super) fn start(site: &Site) -> Outcome {
 /// `login` has more lines for the section `etcd3`.
 fn start_on(site: &Site, hosts: &[Host], login: &str) -> Outcome {
     let (primary, replica) = (&hosts[0], &hosts[1]);
-    let configuration = code(GUIDE, "### Configure Patroni", "yaml")?.concat();
+    let configuration = demo_code(GUIDE, "### Configure Patroni", "yaml")?.concat();
     let configuration = configuration.replace("etcd3:\n", &format!("etcd3:\n{login}"));
-    let start = code(GUIDE, "### Configure Patroni", "shell")?.concat();
+    let start = demo_code(GUIDE, "### Configure Patroni", "shell")?.concat();
     for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
         let text = localize(&configuration, site, std::slice::from_ref(host));
         fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
@@ -89,7 +89,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let database = plain.clone().with_packages(&PACKAGES);
     let site = Site::prepared("patroni", vec![database.clone(), database, plain])?;
     let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
-    let certificate = code(GUIDE, "### Issue certificates", "terraform")?.concat();
+    let certificate = demo_code(GUIDE, "### Issue certificates", "terraform")?.concat();
     let certificate = localize(&certificate, &site, &site.hosts()[..2]);
     let main = site.with("http_gateway = true")?;
     let apply = |renewal: u8, restart: u8, version: &str| -> Outcome {
@@ -158,12 +158,12 @@ fn with_rbac(name: &str) -> Result<Site, Box<dyn Error>> {
     on(&site, &[1, 2, 3])?;
     let lines = "version = \"3.7.3\"\nhttp_gateway = true\nadmin_user = \"root\"";
     site.write("main.tf", &site.with(lines)?)?;
-    let resources = code(GUIDE, "### Use RBAC", "terraform")?.concat();
+    let resources = demo_code(GUIDE, "### Use RBAC", "terraform")?.concat();
     site.write("patroni.tf", &localize(&resources, &site, &site.hosts()[3..]))?;
     let first = site.apply()?;
     first.expect_ok();
     assert!(!first.text.contains("Warning:"), "{}", first.text);
-    let login = code(GUIDE, "### Use RBAC", "yaml")?.concat();
+    let login = demo_code(GUIDE, "### Use RBAC", "yaml")?.concat();
     start_on(&site, &site.hosts()[3..], login.trim_start_matches("etcd3:\n"))?;
     Ok(site)
 }
@@ -251,7 +251,7 @@ fn restore_after_a_switchover(name: &str, is_down: bool) -> Outcome {
 
     plan.expect_output("Locks and leader keys return to their former holders");
 
-    let steps = code(GUIDE, "### Restore the cluster", "shell")?;
+    let steps = demo_code(GUIDE, "### Restore the cluster", "shell")?;
     let [pause, stop, kill, delete, start, resume] = &steps[..] else {
         return Err("six commands".into());
     };

@@ -77,9 +77,7 @@ fn rules(member: &Member<'_>) -> Result<Vec<String>, Box<dyn Error>> {
 fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     let (site, first) = (&scene.site, &scene.site.hosts()[0]);
     let of_ca = code("docs/guides/when-hosts-die.md", "## Back up the CA", "terraform")?.concat();
-    let of_ca = of_ca
-        .replace("acme-etcd-ca", "acme-etcd")
-        .replace("  s3 {", "  secrets_version = 1\n  s3 {");
+    let of_ca = of_ca.replace("  s3 {", "  secrets_version = 1\n  s3 {");
     site.write(
         "schedules.tf",
         &(scene.schedule("15m", "")? + &filled(&of_ca, &scene.bucket, &scene.age)),
@@ -172,8 +170,7 @@ fn recovers(name: &str, keeps_state: bool) -> Outcome {
     site.set(&variables)?;
     let blocks = code("docs/guides/when-hosts-die.md", "## All hosts are lost", "terraform")?;
     let [of_cluster, of_ca] = [0, 1].map(|index| {
-        let block =
-            blocks[index].replace("acme-etcd-ca", "acme-etcd").replace("ca-identity", "identity");
+        let block = blocks[index].replace("ca-identity", "identity");
         filled(&block, &scene.bucket, &scene.age)
     });
     let of_ca = of_ca.replace("4f1c…", &root_fingerprint);

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, cluster::while_writing, page::code};
+use tests::{Outcome, Site, cluster::while_writing, page::demo_code};
 
 const GUIDE: &str = "docs/guides/clients.md";
 const ENABLED: &str = "http_gateway = true";
@@ -180,7 +180,7 @@ resource "etcd_step_ca" "next" {
     fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster() -> Outcome {
         let site =
             Site::prepared("gateway", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
-        let certificate = code(GUIDE, "### Use curl", "terraform")?.concat();
+        let certificate = demo_code(GUIDE, "### Use curl", "terraform")?.concat();
         site.write("clients.tf", &(certificate + SIBLING))?;
         let (on, off) = (site.with(ENABLED)?, site.with(TLS_1_3)?);
         site.apply()?.expect_ok();
@@ -195,7 +195,7 @@ resource "etcd_step_ca" "next" {
             Ok(())
         })?;
         site.expect_no_change()?;
-        let commands = code(GUIDE, "### Use curl", "shell")?.concat();
+        let commands = demo_code(GUIDE, "### Use curl", "shell")?.concat();
         for host in site.hosts() {
             expect(&host.root_text(&["sh", "-ec", &commands])?, "YmFy");
         }

@@ -3,7 +3,7 @@
 use std::{error::Error, fs};
 
 use lab::{HostSpec, Release};
-use tests::{Outcome, Run, Site, page::code, writer::while_writing_as};
+use tests::{Outcome, Run, Site, page::demo_code, writer::while_writing_as};
 
 use crate::backups::Age;
 
@@ -50,7 +50,7 @@ impl Scene {
 
     /// Writes the guide's `etcd_rbac`, with more lines.
     pub(crate) fn configure_users(&self, lines: &str) -> Outcome {
-        let rbac = code(GUIDE, "### Switch to passwords", "terraform")?.concat();
+        let rbac = demo_code(GUIDE, "### Switch to passwords", "terraform")?.concat();
         let rbac = rbac.replace("  cluster =", &format!("{lines}\n  cluster ="));
         self.site.write("rbac.tf", &rbac)
     }
@@ -114,7 +114,7 @@ impl Scene {
     /// Checks on these hosts that a password is both sufficient and necessary, with the guide's
     /// commands.
     pub(crate) fn expect_protected(&self, numbers: &[usize]) -> Outcome {
-        let commands = code(GUIDE, "### Connect", "shell")?.concat();
+        let commands = demo_code(GUIDE, "### Connect", "shell")?.concat();
         for &number in numbers {
             let output =
                 self.shell(number, &format!("echo app-password > password.txt\n{commands}"))?;

@@ -78,9 +78,7 @@ impl Operator {
     fn read(&self, (guide, heading): Section) -> Result<String> {
         let bucket = &self.production.bucket;
         let mut text = page::section(guide, heading)?
-            .replace("demo", "k8s")
             .replace("/var/lib/etcd/", "/srv/etcd/")
-            .replace("acme-etcd-ca", "acme-etcd")
             .replace("acme-etcd", bucket.name())
             .replace("region = \"eu-central-1\"", &format!("endpoint = \"{}\"", bucket.endpoint()));
         let addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12", "10.0.9.10"];
