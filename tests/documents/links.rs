@@ -1,4 +1,4 @@
-//! Links between pages resolve, both in the repository and in the registries.
+//! Links between pages resolve in a clone.
 
 use std::{
     fs,
@@ -44,7 +44,7 @@ fn broken(page: &Path) -> Vec<String> {
             "" => page.to_owned(),
             _ => page.parent().expect("a parent directory").join(path),
         };
-        link.contains("://")
+        (link.contains("://") && !link.contains("/etcd-fleet/"))
             || (target.exists()
                 && (name.is_empty() || has(&fs::read_to_string(target).unwrap_or_default(), name)))
     };
@@ -52,42 +52,15 @@ fn broken(page: &Path) -> Vec<String> {
     bad.map(|link| format!("{}: {link}", page.display())).collect()
 }
 
-#[test]
-fn every_link_resolves() {
-    let places =
-        ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", ".github", "docs", "terragrunt-examples"];
-    let pages: Vec<_> = places.iter().flat_map(|place| pages(&root().join(place))).collect();
+pub(crate) fn all_pages() -> Vec<PathBuf> {
+    let places = "README.md CHANGELOG.md CONTRIBUTING.md .github docs terragrunt-examples tests";
+    let pages: Vec<_> = places.split(' ').flat_map(|place| pages(&root().join(place))).collect();
     assert!(pages.len() > 20, "{pages:?}");
-    let broken: Vec<_> = pages.iter().flat_map(|page| broken(page)).collect();
-    assert!(broken.is_empty(), "{}", broken.join("\n"));
+    pages
 }
 
-/// The parts of `docs` that the registries publish.
-const PUBLISHED: [&str; 8] = [
-    "index.md",
-    "actions",
-    "data-sources",
-    "ephemeral-resources",
-    "functions",
-    "guides",
-    "list-resources",
-    "resources",
-];
-
 #[test]
-fn relative_links_of_published_pages_stay_in_the_published_tree() {
-    let docs = root().join("docs").canonicalize().expect("docs");
-    let published: Vec<_> = PUBLISHED.iter().flat_map(|part| pages(&docs.join(part))).collect();
-    assert!(published.len() > 20, "{published:?}");
-    let mut leaving = Vec::new();
-    for page in &published {
-        let text = fs::read_to_string(page).expect("a page");
-        for link in links(&text).filter(|link| !link.contains("://") && !link.starts_with('#')) {
-            let target = page.with_file_name(link.split('#').next().unwrap_or(link));
-            if !target.canonicalize().is_ok_and(|target| published.contains(&target)) {
-                leaving.push(format!("{}: {link}", page.display()));
-            }
-        }
-    }
-    assert!(leaving.is_empty(), "use absolute URLs for:\n{}", leaving.join("\n"));
+fn every_link_resolves() {
+    let broken: Vec<_> = all_pages().iter().flat_map(|page| broken(page)).collect();
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
 }

@@ -14,6 +14,7 @@ mod module_pages;
 mod modules;
 mod named;
 mod postconditions;
+mod prose;
 mod trees;
 mod troubleshooting;
 mod versions;
@@ -27,6 +28,7 @@ use std::{
 
 use model::Schema;
 use provider::EtcdProvider;
+use tests::frozen;
 use tf_plugin::{
     docs::{Page, function_page, page, undescribed},
     provider::{Provider, Resource},
@@ -55,15 +57,16 @@ fn examples(resource: &str) -> Vec<String> {
 /// Compares a committed page with the generated text, or rewrites it under `UPDATE_EXPECT`.
 fn check(path: &str, text: &str) {
     let place = root().join("docs").join(path);
-    if std::env::var_os("UPDATE_EXPECT").is_some() {
-        fs::create_dir_all(place.parent().expect("below docs")).expect("a directory");
-        fs::write(&place, text).expect("a page");
-        return;
-    }
+    let is_page = place.extension().is_some_and(|extension| extension == "md");
+    let text = if is_page { prose::wrap(text) } else { text.to_owned() };
     let committed = fs::read_to_string(&place).unwrap_or_default();
+    if committed != text && std::env::var_os("UPDATE_EXPECT").is_some() {
+        fs::create_dir_all(place.parent().expect("below docs")).expect("a directory");
+        return fs::write(&place, text).expect("a page");
+    }
     assert!(
         committed == text,
-        "docs/{path} is stale: run this test with UPDATE_EXPECT=1 and commit it"
+        "{path} is stale or not wrapped: run this test with UPDATE_EXPECT=1 and commit it"
     );
 }
 
@@ -230,7 +233,9 @@ const PARTLY_FROZEN: [&str; 3] = ["0.1.0", "0.2.0", "0.2.1"];
 fn every_release_has_frozen_fixtures() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the changelog");
     let sections = changelog.lines().filter_map(|line| line.strip_prefix("## "));
-    for (version, _) in sections.filter_map(|section| section.split_once(" - ")) {
+    let versions = sections.filter_map(|section| Some(section.split_once(" - ")?.0));
+    // The run that writes a release's fixtures does so after this test. The gate checks them.
+    for version in versions.filter(|version| frozen::release().as_deref() != Some(version)) {
         let fixtures = root().join("tests/fixtures");
         let interface = format!("interfaces/{version}.txt");
         let items = fs::read_to_string(fixtures.join(&interface)).unwrap_or_default();
@@ -242,9 +247,12 @@ fn every_release_has_frozen_fixtures() {
         } else {
             files.push(format!("backup/{version}/identity.txt"));
         }
-        for (attribute, kind) in
-            [("point_in_time_recovery", "deltas"), ("certificate_revocation", "revocation")]
-        {
+        for (attribute, kind) in [
+            ("point_in_time_recovery", "deltas"),
+            ("certificate_revocation", "revocation"),
+            ("read_only_user", "records"),
+            ("etcd_backup_schedule.talos", "talos-records"),
+        ] {
             files.extend(items.contains(attribute).then(|| format!("{kind}/{version}")));
         }
         files.extend(types.iter().map(|name| format!("state/{name}-{version}.json")));
@@ -252,7 +260,7 @@ fn every_release_has_frozen_fixtures() {
             let path = fixtures.join(file);
             assert!(
                 path.exists(),
-                "{} is missing: run `FREEZE={version} cargo lab test` and commit it",
+                "{} is missing: freeze {version} as docs/releasing.md describes",
                 path.display()
             );
         }
