@@ -109,9 +109,8 @@ impl Notes {
         // A joining member gets the restored data from the others. It needs their mark, or the
         // restore would be repeated once they have all been replaced.
         let marks = self.noted.values().filter_map(|other| other.restored.as_ref());
-        // On the data that a forced cluster has excluded, its mark would look like a split brain.
-        let mut done = marks
-            .filter(|mark| mark.is_done && !(mark.is_forced_cluster() && self.lacks_member_list));
+        // On older data, the mark would hide a missed restore, or look like a split brain.
+        let mut done = marks.filter(|mark| mark.is_done && !self.lacks_member_list);
         let is_configured = |mark: &&Restored| {
             mark.trigger.is_some() && mark.trigger.as_deref() == desired.restore_trigger()
         };

@@ -446,6 +446,10 @@ mod tests {
         for node in ["2", "3"] {
             assert_eq!(trigger(node, Note::Started).as_deref(), Some("new"));
         }
+
+        // Without quorum nothing joins, so a member starts with the data that it has.
+        notes.take(&Observed::default());
+        assert_eq!(notes.manifest(&desired, &key("3"), Note::Started).restored, None);
     }
 
     #[test]
