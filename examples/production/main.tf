@@ -110,3 +110,7 @@ resource "etcd_backup_schedule" "ca" {
     secret_access_key = var.secrets.ca
   }
 }
+
+output "endpoints" {
+  value = etcd_cluster.k8s.endpoints
+}

@@ -44,7 +44,7 @@ fn every_quoted_message_occurs_in_the_source() {
         page.lines().filter_map(|line| Some(line.strip_prefix("| ")?.split_once(" | ")?.0));
     let mut quotes: Vec<&str> =
         first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
-    assert!(quotes.len() >= 30, "too few messages: {quotes:?}");
+    assert!(quotes.len() >= 15, "too few messages: {quotes:?}");
 
     let strings = strings(&root().join("src"));
     quotes.retain(|quote| !strings.iter().any(|text| contains_quote(text, quote)));

@@ -63,7 +63,7 @@ resource "etcd_step_ca" "other" {{
     refused.expect_output("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
     let client = code(GUIDE, "### Issue client certificates", "terraform")?.concat();
-    site.write("client.tf", &client.replace("10.0.2.10", &address))?;
+    site.write("client.tf", &client.replace("10.0.1.21", &address))?;
     apply("s3cret")?.expect_ok();
     let files = "/etc/etcd-client/ssl/etcd-k8s";
     let renew_and_connect = format!(

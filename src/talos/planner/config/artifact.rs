@@ -8,7 +8,7 @@ use super::{common::Common, handle::Handle};
 /// your own build host, and distributes them to Proxmox VE storages, an OCI registry or a local
 /// file.
 ///
-/// -> Set `provider = etcd` in the resource block, because the type name does not start with
+/// Set `provider = etcd` in the resource block, because the type name does not start with
 /// `etcd_`.
 ///
 /// **Note:** If the state is lost, the next apply adopts existing tags, and existing files

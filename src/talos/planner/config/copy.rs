@@ -7,7 +7,7 @@ use super::{common::Common, handle::Handle};
 /// Copies an image that a `talos_artifact` built to the storages of a Proxmox VE cluster. Use it to
 /// build images independently of Proxmox, or to share one image between several Proxmox clusters.
 ///
-/// -> Set `provider = etcd` in the resource block, because the type name does not start with
+/// Set `provider = etcd` in the resource block, because the type name does not start with
 /// `etcd_`.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct CopyConfig {

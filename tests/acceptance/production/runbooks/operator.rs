@@ -78,6 +78,7 @@ impl Operator {
     fn read(&self, (guide, heading): Section) -> Result<String> {
         let bucket = &self.production.bucket;
         let mut text = page::section(guide, heading)?
+            .replace("10.0.1.21", "10.0.1.10")
             .replace("/var/lib/etcd/", "/srv/etcd/")
             .replace("acme-etcd", bucket.name())
             .replace("region = \"eu-central-1\"", &format!("endpoint = \"{}\"", bucket.endpoint()));

@@ -22,7 +22,7 @@ use crate::{
 /// **Note:** A cluster with fewer than three members loses quorum whenever a member restarts.
 /// Use three or five members in production.
 ///
-/// !> **Warning:** Changing `restore.trigger` stops the cluster and replaces its data. All writes
+/// **Warning:** Changing `restore.trigger` stops the cluster and replaces its data. All writes
 /// since the backup are lost.
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 #[allow(
