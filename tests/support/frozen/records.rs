@@ -27,7 +27,13 @@ pub fn keep_and_check_all(kind: &str, host: &Host, bucket: &Bucket) -> Outcome {
     fs::copy(bucket.path(manifest.ok_or("a manifest")?), fresh.path().join(&names[1]))?;
     for path in host.root_text(&["sh", "-ec", FILES])?.lines() {
         let name = path.split_once("etcd-node/").ok_or("a record")?.1.replace("backups/", "run-");
-        fs::copy(host.root_directory().join(path), fresh.path().join(&name))?;
+        let mut record: Json =
+            serde_json::from_slice(&fs::read(host.root_directory().join(path))?)?;
+        // It names the machine and the directory of the test.
+        if let Some(by) = record.get_mut("by") {
+            *by = "ops@controller in /srv/infrastructure".into();
+        }
+        fs::write(fresh.path().join(&name), format!("{record:#}\n"))?;
         names.push(name);
     }
     check(fresh.path())?;
