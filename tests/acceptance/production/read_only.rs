@@ -237,7 +237,7 @@ mod soak {
         production.expect_unknown()?;
         let status = site.tool(&["status"])?;
         assert_eq!(status.code, 1, "{status}");
-        status.expect_output("differs from read_only_user");
+        status.expect_output("the read-only login is out of date");
 
         site.apply()?.expect_output("remove the read-only login");
         for host in site.hosts() {

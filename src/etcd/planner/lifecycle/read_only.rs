@@ -74,15 +74,6 @@ impl LoginFiles {
             self.faults.push("the read-only login is out of date".to_owned());
         }
     }
-
-    /// Like [`Self::compare`], but only for the sudo rule, which decides who has access.
-    pub fn compare_user(&mut self, owner: &str, user: Option<&str>) {
-        let rule = user.and_then(|user| files(owner, user, &[]).into_iter().nth(1));
-        let expected = rule.map(|rule| sha256(rule.content.as_bytes()));
-        if self.is_current() && self.digests.get(1) != expected.as_ref() {
-            self.faults.push("the read-only login differs from read_only_user".to_owned());
-        }
-    }
 }
 
 pub fn check(config: &Common) -> Problems {

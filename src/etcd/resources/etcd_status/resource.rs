@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use host::proto::ObserveRequest;
 use model::{Model as _, Problems, Value};
 use planner::{
-    config::{common::Common, node::NodeConfig},
+    config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
     lifecycle::{check::Stage, on_hosts::OnHosts},
     name::{Name, NodeKey},
@@ -13,8 +13,11 @@ use planner::{
 };
 
 use crate::{
-    etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
-    etcd_cluster::EtcdCluster, etcd_step_ca::EtcdStepCa, on_hosts::Kind,
+    etcd_backup_schedule::EtcdBackupSchedule,
+    etcd_client_certificate::EtcdClientCertificate,
+    etcd_cluster::EtcdCluster,
+    etcd_step_ca::EtcdStepCa,
+    on_hosts::{Kind, read_only::ExpectedLogin},
 };
 
 /// How many facts are collected.
@@ -52,7 +55,7 @@ pub(crate) struct Scope {
 pub(crate) struct Resource {
     pub(crate) desired: Desired,
     pub(crate) nodes: BTreeMap<String, NodeConfig>,
-    pub(super) read_only_user: Option<String>,
+    pub(super) login: ExpectedLogin,
 }
 
 #[derive(Clone)]
@@ -68,11 +71,9 @@ fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Opt
     // here.
     let config = K::Config::of(values);
     let read = K::read(&config, &Archives::default(), &mut Problems::new());
-    Some(Resource {
-        desired: wrap(Box::new(read.desired?)),
-        nodes: read.nodes.entries,
-        read_only_user: AsRef::<Common>::as_ref(&config).read_only_user.cloned(),
-    })
+    let desired = read.desired?;
+    let login = ExpectedLogin::of::<K>(&config, &desired);
+    Some(Resource { desired: wrap(Box::new(desired)), nodes: read.nodes.entries, login })
 }
 
 impl Resource {

@@ -68,7 +68,9 @@ impl Survey {
         resources.extend(additional_resources(scope, &ledgers));
         let (mut observed, unknown) = observe(access, &resources, &ledgers, depth).await;
         if !scope.is_stale {
-            compare_logins(&scope.resources, &mut observed);
+            for (resource, observed) in scope.resources.iter().zip(&mut observed) {
+                resource.login.compare(&mut observed.hosts);
+            }
         }
         let resources: Vec<_> = resources.into_iter().zip(observed).collect();
         let dependents: Vec<_> = resources
@@ -176,18 +178,6 @@ impl Survey {
     fn dependents(&self, cluster_id: &str) -> Vec<Dependent> {
         let own = self.dependents.iter().filter(|(id, _)| id == cluster_id);
         own.map(|(_, dependent)| dependent.clone()).collect()
-    }
-}
-
-/// A host that was down during an apply still has the earlier read-only login.
-fn compare_logins(of_states: &[Resource], observed: &mut [Observed]) {
-    for (resource, observed) in of_states.iter().zip(observed) {
-        let (owner, user) = (resource.identity().0, resource.read_only_user.as_deref());
-        for fact in observed.hosts.values_mut() {
-            if let Fact::Known(host @ HostFacts { owner: Some(_), .. }) = fact {
-                host.read_only_login.compare_user(&owner, user);
-            }
-        }
     }
 }
 

@@ -14,7 +14,7 @@ mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
-mod read_only;
+pub(crate) mod read_only;
 mod reservation;
 mod resume;
 mod settings;

@@ -56,7 +56,7 @@ pub(super) async fn read<K: Kind>(
         }
         return Outcome::unchanged(current, Problems::from(problem));
     }
-    read_only::compare::<K>(&current.state, desired, &mut facts);
+    read_only::ExpectedLogin::of::<K>(&current.state, desired).compare(&mut facts);
     // The next apply resumes an unfinished recovery from its journal.
     if facts.values().filter_map(Fact::known).any(|host| desired.is_on(host)) {
         session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;

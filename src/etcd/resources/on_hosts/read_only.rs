@@ -1,5 +1,7 @@
 //! Installs and checks the files of the read-only login (see [`formats::report`]).
 
+use std::collections::BTreeMap;
+
 use futures::future::join_all;
 use model::{Problems, Severity};
 use planner::{
@@ -42,10 +44,23 @@ fn installed(facts: &mut Facts) -> impl Iterator<Item = (&NodeKey, &mut HostFact
     })
 }
 
-/// Completes the facts of a refresh.
-pub(super) fn compare<K: Kind>(state: &K::Config, desired: &K::Desired, facts: &mut Facts) {
-    for (key, host) in installed(facts) {
-        host.read_only_login.compare(&files::<K>(state, desired, key));
+/// The files that the apply of a state has left on each node's host. A host that was down then
+/// still has the earlier ones.
+#[derive(Clone)]
+pub(crate) struct ExpectedLogin(BTreeMap<NodeKey, Vec<RenderedFile>>);
+
+impl ExpectedLogin {
+    pub(crate) fn of<K: Kind>(state: &K::Config, desired: &K::Desired) -> Self {
+        let applied = desired.clone().succeeding(desired);
+        let keys = applied.nodes().keys();
+        Self(keys.map(|key| (key.clone(), files::<K>(state, &applied, key))).collect())
+    }
+
+    /// Completes the facts of an observation.
+    pub(crate) fn compare(&self, facts: &mut Facts) {
+        for (key, host) in installed(facts) {
+            host.read_only_login.compare(self.0.get(key).map_or(&[], Vec::as_slice));
+        }
     }
 }
 
