@@ -40,6 +40,12 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     finding::drift(desired, observed, |key, host| findings(desired, observed, key, host))
 }
 
+/// The marker that has stopped a host's uploads.
+pub(super) fn superseded_by(desired: &Desired, observed: &Observed) -> Option<String> {
+    let records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
+    records.map(|record| record.superseded_by).find(|marker| !marker.is_empty())
+}
+
 /// `ready`, or why backups may be missing.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     if !desired.is_enabled {
@@ -49,9 +55,8 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         let record = observed.host(key).and_then(|host| record(desired, host));
         record.is_none_or(|record| record.failures > 0)
     };
-    let mut records = desired.nodes.keys().filter_map(|key| record(desired, observed.host(key)?));
-    if let Some(stopped) = records.find(|record| !record.superseded_by.is_empty()) {
-        format!("uploads have stopped, because {} supersedes the cluster", stopped.superseded_by)
+    if let Some(marker) = superseded_by(desired, observed) {
+        format!("uploads have stopped, because {marker} supersedes the cluster")
     } else if newest(desired, observed).is_none() {
         let location = desired.location();
         let mut hosts = desired.nodes.keys().map(|key| observed.host(key));

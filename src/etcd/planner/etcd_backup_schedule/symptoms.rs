@@ -5,6 +5,7 @@ use super::{
     config::Config,
     desired::Desired,
     findings::{findings, record},
+    plan::superseded_by,
     step::Step,
 };
 use crate::{
@@ -20,7 +21,10 @@ use crate::{
 pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
     let mut found = Vec::from_iter(ineffective_retention(desired));
     for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else { continue };
+        let Some(host) = observed.host(key) else {
+            found.extend(unreachable_host(desired, key));
+            continue;
+        };
         let (record, node) = (record(desired, host).unwrap_or_default(), desired.label(key));
         // One warning: the CLI shows only the first of several with one summary.
         let text = record.warnings.join(" ").replace(char::is_control, " ");
@@ -35,6 +39,15 @@ pub(super) fn find(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
         }
     }
     found
+}
+
+/// Other schedules run on the hosts of a cluster or CA, which reports them.
+fn unreachable_host(desired: &Desired, key: &NodeKey) -> Option<Symptom> {
+    (desired.is_enabled && desired.cluster.talos.is_some()).then(|| {
+        let text = format!("the backup host of {} is unreachable", desired.label(key));
+        let action = Action::CheckSsh(desired.nodes[key].host.clone());
+        Symptom::new(Kind::BackupHostUnreachable, text).action(action)
+    })
 }
 
 /// `place` is a node or the bucket.
@@ -85,8 +98,7 @@ pub(super) fn rated_drift(desired: &Desired, observed: &Observed) -> Vec<Symptom
     }
     let status = desired.status(observed);
     if found.is_empty() && status != "ready" {
-        let mut records = hosts.clone().filter_map(|(_, _, host)| record(desired, host));
-        let is_superseded = records.any(|record| !record.superseded_by.is_empty());
+        let is_superseded = superseded_by(desired, observed).is_some();
         found.push(match (hosts.clone().next(), listing_command(desired)) {
             (Some((_, node, _)), _) if is_superseded => failing(node, status),
             (Some((_, node, _)), _) => failing(node, status).hint(
@@ -117,13 +129,27 @@ fn listing_command(desired: &Desired) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use formats::backup::talos::Talos;
     use model::Attr;
 
     use super::*;
     use crate::etcd_backup_schedule::{
-        fixture::{config, desired, retention},
+        fixture::{applied, config, desired, key, observe, retention},
         retention::ineffective,
     };
+
+    #[test]
+    fn an_unreachable_host_is_a_problem_unless_a_cluster_reports_it() {
+        let (mut desired, mut hosts) = (desired(), applied(&desired()));
+        hosts.remove(&key("1"));
+        let observed = observe(hosts);
+        assert_eq!(find(&desired, &observed), []);
+        desired.cluster.talos = Some(Talos { endpoints: Vec::new(), root_pem: String::new() });
+        assert_eq!(
+            crate::lifecycle::symptoms::attribute(&desired, &observed),
+            [format!("the backup host of {} is unreachable", desired.label(&key("1")))]
+        );
+    }
 
     #[test]
     fn days_need_a_node_or_a_directory() {

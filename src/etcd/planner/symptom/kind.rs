@@ -228,6 +228,10 @@ kinds! {
             "EtcdBackupIsNotRehearsed",
             "EtcdRecoveryPointIsOld",
         ]);
+    BackupHostUnreachable(Warning, Problems):
+        "A backup host of a Talos cluster is unreachable",
+        "Check the host. If it is lost, replace it in nodes.",
+        NoRule("The other hosts still report the backups. Use `up` of its `node_exporter`.");
     BackupsUnknown(Warning, Status):
         "No host can report the backups",
         "Backups may have stopped. Check the schedule's hosts, and list the backups with \
