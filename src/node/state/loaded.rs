@@ -157,3 +157,22 @@ pub(crate) fn preserve(root: &Root, ledger: &Ledger, unit: &UnitFact) -> Result<
 pub(crate) fn forget(root: &Root, unit: &str) {
     let _ = fs::remove_file(place(root, unit)).and_then(|()| fs::remove_dir(root.at(DIRECTORY)));
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn reads_the_record_of_every_release_whole() {
+        let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/loaded");
+        for release in fs::read_dir(frozen).expect("the fixtures") {
+            let path = release.expect("a fixture").path();
+            let stored: serde_json::Value =
+                serde_json::from_slice(&fs::read(&path).expect("a file")).expect("JSON");
+            let read: Option<Record> = record::read(&path, FORMAT).expect("a valid record");
+            assert_eq!(serde_json::to_value(read).expect("JSON"), stored);
+        }
+    }
+}

@@ -6,6 +6,7 @@ use property::assert_error;
 use tests::{
     Outcome,
     cluster::{until, while_writing},
+    frozen,
 };
 
 use super::{HELPER, Production};
@@ -43,7 +44,9 @@ fn expect_loaded_option_is_named(production: &Production) -> Outcome {
          systemctl restart etcd-k8s-1; mv etcd-k8s-1-conf.yaml.bak etcd-k8s-1-conf.yaml",
     )?;
     production.site.tool(&["status"])?.expect_output("conf.yaml: snapshot-count is 7777, expected");
-    Ok(())
+    let Some(release) = frozen::release() else { return Ok(()) };
+    let record = production.shell("cat /run/etcd-node-loaded/etcd-k8s-1.*")?;
+    frozen::write(&format!("loaded/{release}.json"), record)
 }
 
 fn expect_ca_drops_loaded_roots(production: &Production) -> Outcome {
