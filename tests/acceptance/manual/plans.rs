@@ -17,12 +17,10 @@ const MEMBERS: &str = "docs/guides/change-members.md";
 const ADDRESSES: [&str; 4] = ["10.0.1.10", "10.0.1.11", "10.0.1.12", "10.0.1.14"];
 
 /// What differs in each run, and the example that the guides show instead.
-const EXAMPLES: [(&str, &str); 7] = [
+const EXAMPLES: [(&str, &str); 5] = [
     (r"install etcd [\d.]+", "install etcd 3.7.3"),
     (r"\d{4}/\d\d/\d{8}T\d{6}Z", "2026/12/20261221T140000Z"),
-    (r"\d{4}-\d\d-\d\dT[\d:]{8}Z", "2026-12-21T14:00:00Z"),
     (r"\b[0-9a-f]{11,16}\b", "5b073761f889a48a"),
-    (r"s3://[^/]+/etcd/", "s3://acme-etcd/"),
     (r"\bdemo\b", "k8s"),
     (r"(drift|change_plan) +=", "$1 ="),
 ];

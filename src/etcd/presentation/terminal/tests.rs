@@ -73,6 +73,14 @@ fn a_talos_cluster_has_a_row_and_counts_towards_the_health() {
 }
 
 #[test]
+fn an_unreachable_ca_may_have_a_schedule() {
+    let mut fleet = fleet(Vec::new());
+    fleet.authorities[0].health = Health::Unknown;
+    let text = summary(&fleet, Style::Plain);
+    assert!(text.contains("(ready)  unknown\n"), "{text}");
+}
+
+#[test]
 fn an_empty_report_has_no_tables() {
     let empty = Fleet::new(NOW, Vec::new(), Vec::new(), Vec::new());
     assert_eq!(summary(&empty, Style::Plain), "No cluster or CA was found.\n");
