@@ -36,7 +36,7 @@ async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
             )
         })?;
         if let Some(own) = fingerprint.as_ref().filter(|own| **own != configured) {
-            return Err(Error::Config(format!(
+            return Err(Error::OtherRoot(format!(
                 "restore.root_fingerprint differs from the root in the state, {own}"
             )));
         }
@@ -49,7 +49,7 @@ async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
         Subject { name: &name, lineage: Lineage::latest_of(id.as_deref().unwrap_or_default()) };
     let backup = restore::find(&config.restore.or_default().into(), subject, from).await?;
     match backup.manifest.as_ref().zip(id) {
-        Some((manifest, id)) if manifest.cluster_id != id => Err(Error::Config(format!(
+        Some((manifest, id)) if manifest.cluster_id != id => Err(Error::OtherRoot(format!(
             "{} is not a backup of the root in the state or in restore.root_fingerprint",
             backup.name
         ))),

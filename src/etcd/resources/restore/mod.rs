@@ -53,6 +53,9 @@ pub(crate) enum Error {
     /// The backup's name does not match its manifest.
     #[error("{0}")]
     Renamed(String),
+    /// A CA's state, its `restore` block and its backup disagree about the root.
+    #[error("{0}")]
+    OtherRoot(String),
     /// No chain of deltas leads to the time or revision.
     #[error(transparent)]
     Target(#[from] delta::Unavailable),
@@ -101,6 +104,7 @@ impl Error {
             Self::Store(error) if error.kind == store::Kind::Damaged => {
                 ("The backup is corrupt", RestoreConfig::FROM)
             }
+            Self::OtherRoot(_) => ("The CA's root does not match", RestoreConfig::FROM),
             Self::Renamed(_) => ("The backup does not match its name", RestoreConfig::FROM),
             Self::Store(_) | Self::Config(_) | Self::Target(_) => {
                 ("The backup is not available", RestoreConfig::FROM)
@@ -135,6 +139,7 @@ impl Error {
             }
             Self::Config(_)
             | Self::Target(_)
+            | Self::OtherRoot(_)
             | Self::Identity(_)
             | Self::NoIdentity(_)
             | Self::NoPassphrase(_) => String::new(),
@@ -148,9 +153,11 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) | Self::Renamed(_) => {
-                true
-            }
+            Self::Identity(_)
+            | Self::WrongPassphrase(_)
+            | Self::Target(_)
+            | Self::Renamed(_)
+            | Self::OtherRoot(_) => true,
             Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
