@@ -65,7 +65,7 @@ fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
         let text = bounded::text(&root.at(&job_file(&schedule)))?;
         let job = serde_json::from_str::<Job>(&text).ok().filter(|job| job.talos.is_none())?;
         Some(if job.ca_directory.is_some() {
-            format!("etcd_step_ca/{}", job.cluster)
+            format!("etcd_step_ca/{}", job.cluster.as_str().strip_prefix("ca-")?)
         } else {
             member::owner(&job.cluster)
         })

@@ -3,7 +3,7 @@
 use model::{Problems, Severity};
 
 use super::{
-    admission::admit, change, desired::View, machine::check_machines, origin_checks,
+    admission::admit, change, desired::View, former_host, machine::check_machines, origin_checks,
     render::file as unit_file, root::other_root, symptoms::warnings, takeover,
 };
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-pub(super) const CHECKS: [Check<View>; 19] = [
+pub(super) const CHECKS: [Check<View>; 20] = [
     row(&[Stage::PlanChange], change::refuse),
     row(&[Stage::PlanChange], change::warn_of_abandoned_keys),
     row(CREATIONS, new_hosts),
@@ -28,6 +28,7 @@ pub(super) const CHECKS: [Check<View>; 19] = [
     row(CREATIONS, unfinished_creation),
     // Nodes that are added to an existing CA.
     row(JOINS, joining_hosts),
+    row(&[Stage::Change], former_host::refuse_former_host),
     // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),

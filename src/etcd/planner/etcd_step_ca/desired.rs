@@ -51,6 +51,8 @@ pub struct Desired {
     pub restore: Option<String>,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
+    /// That of a state, or 0 if it is unknown.
+    pub generation: u32,
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The node that signs.
     pub active: NodeKey,
@@ -150,6 +152,7 @@ impl Desired {
             certificate_domain: config.certificate_domain.cloned(),
             restore: config.restore.or_default().from.cloned(),
             former_active: None,
+            generation: config.common.generation.or_default().try_into().unwrap_or_default(),
         })
     }
 

@@ -10,6 +10,7 @@ mod desired;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod former_host;
 mod machine;
 mod names;
 mod observed;
@@ -30,6 +31,7 @@ pub use copies::backup_to_restore;
 pub(crate) use copies::ca as usable_ca;
 pub use desired::Desired;
 pub use desired::View;
+pub use former_host::refuse_former_host;
 pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};
 pub use origin::{Certificates, Import, Origin, check_period, check_usable};

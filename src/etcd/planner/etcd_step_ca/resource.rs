@@ -92,6 +92,7 @@ impl OnHosts for Desired {
             root_fingerprint: None,
             root: None,
             former_active: None,
+            generation: 0,
             restore: None,
             ..self.clone()
         }

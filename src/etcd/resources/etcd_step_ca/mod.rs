@@ -15,7 +15,7 @@ use host::proto::ObserveRequest;
 use model::{Attr, Problem, Problems};
 use planner::{
     backup::RestoreConfig,
-    etcd_step_ca::{Config, Desired},
+    etcd_step_ca::{Config, Desired, refuse_former_host},
     lifecycle::{check::Stage, on_hosts::View},
     name::NodeKey,
     observation::observed::Observed,
@@ -112,6 +112,8 @@ impl Kind for EtcdStepCa {
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
         let mut request = observe::request(desired);
+        // This includes the backup schedules, which identify a former host.
+        request.all_processes = stage == Stage::PlanJoin;
         if *key == desired.active && matches!(stage, Stage::PlanCreation | Stage::Creation) {
             observe::add_import(desired, &mut request);
         }
@@ -136,6 +138,9 @@ impl Kind for EtcdStepCa {
             _ => check_joining::<Self>(target, view, diagnostics).await,
         };
         archives::check(target, &new_hosts, diagnostics).await;
+        let mut with_new_hosts = view.clone();
+        with_new_hosts.observed.hosts.extend(new_hosts);
+        refuse_former_host(&with_new_hosts, diagnostics);
         if stage != Stage::Creation {
             diagnostics.extend(restore::announce(view, config).await);
         }

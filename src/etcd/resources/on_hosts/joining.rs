@@ -17,7 +17,7 @@ use runtime::diagnostics;
 use super::{Kind, Target, observe::PROBE_TIMEOUT};
 use crate::{
     clock::now_ms,
-    remote::facts::{Facts, from_response},
+    remote::facts::{Facts, from_response, with_records},
 };
 
 /// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts.
@@ -32,7 +32,7 @@ pub(crate) async fn check_joining<K: Kind>(
     };
     let joining = target.desired.joining(before);
     let probes = joining.iter().map(|key| async move {
-        let request = K::request(&target.desired, key, Stage::PlanJoin);
+        let request = with_records(K::request(&target.desired, key, Stage::PlanJoin));
         let response = tokio::time::timeout(PROBE_TIMEOUT, target.hosts.observe(key, request));
         let result = match response.await {
             Ok(result) => result.map_err(|error| error.line()),

@@ -91,6 +91,30 @@ mod soak {
     }
 
     #[test]
+    fn a_second_recovery_on_the_original_hosts_uses_none_of_their_copies() -> Outcome {
+        let operator = Operator::start("former-hosts", 3)?;
+        let edits = edits(&operator)?;
+        recover(&operator, &edits)?;
+        (4..=6).try_for_each(|host| operator.host(host).kill())?;
+        operator.place(&[1, 2, 3])?;
+        operator.add(CA, &edits[2].1)?;
+        let apply = || operator.follow(&format!("tofu apply -target={CA}"));
+        for host in [1, 2] {
+            let (refusal, address) = (apply()?, operator.address(host));
+            refusal.expect_output(&format!("An outdated copy of CA main is on {address}"));
+            assert!(!refusal.text.contains("Modifying..."), "{refusal}");
+            let command = hint(&refusal, "leave etcd_step_ca").split_once(&address);
+            operator.on(host, command.ok_or("a command")?.1)?;
+        }
+        let restore = apply()?;
+        restore.expect_output("CA main will be restored");
+        restore.expect_ok();
+        let register = operator.on(1, "cat $(find /etc/step-ca -name consumers.json)")?;
+        assert!(register.contains(&operator.address(4)), "{register}");
+        operator.production.site.down()
+    }
+
+    #[test]
     fn a_recovery_is_abandoned() -> Outcome {
         let operator = Operator::start("abandon", 3)?;
         recover(&operator, &edits(&operator)?)?;
