@@ -82,7 +82,8 @@ boot() {
 stop() {
   rm -f "$node.on"
   echo 1 >"$cgroup/cgroup.kill"
-  flock "$node.lock" true
+  # A node that is starting may not have joined its control group yet.
+  until flock --timeout 1 "$node.lock" true; do echo 1 >"$cgroup/cgroup.kill"; done
 }
 
 # Runs commands with the client certificate that Talos itself uses for etcd.
