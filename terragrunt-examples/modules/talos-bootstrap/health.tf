@@ -13,6 +13,7 @@ locals {
       node.has_staged ? "${name} has another configuration for its next boot" : "",
     ]
   ]
+  uncompared = [for name in local.awaited : "${name} is unreachable, and was not compared" if length(local.adopted) > 0]
   drift = [
     [for move in local.moves : "${move.name} runs ${move.product} ${move.running}, not ${move.desired}"],
     [
@@ -36,7 +37,7 @@ locals {
 
   problems = distinct(compact(flatten([
     var.observation.failure == "" ? "" : "the nodes were not checked, because ${var.observation.failure}",
-    local.node_problems, local.drift, local.member_problems,
+    local.node_problems, local.uncompared, local.drift, local.member_problems,
   ])))
 
   # Only a path and numbers. OpenTofu hides the output of a provisioner that has a sensitive value.

@@ -7,9 +7,17 @@
 [ "$IS_CURRENT" = true ] || fail "The configurations have changed since this plan was saved. Nothing was changed. Plan again."
 load
 
-way_out="Repair the node, and apply again. An upgrade to another minor version cannot be reverted"
-[ "$IS_REVERSIBLE" = false ] || way_out="Repair the node or revert the change, and apply again"
-stop() { fail "Stopped at $name: $1. Later nodes were not changed. $way_out."; }
+way_out() {
+  if [ "$IS_REVERSIBLE" = false ]; then
+    echo "Repair the node, and apply again. An upgrade to another minor version cannot be reverted."
+  elif $is_revert; then
+    echo "Repair the node, and apply again."
+  else
+    echo "Repair the node or revert the change, and apply again."
+  fi
+}
+without_rollout="To change another node without a reboot meanwhile, apply with -var rolling_upgrades=false -target='talos_machine_configuration_apply.update[\"NAME\"]'"
+stop() { fail "Stopped at $name: $1. Later nodes were not changed. $(way_out)${2:+ $2}"; }
 boot_id() { talos "$1" read /proc/sys/kernel/random/boot_id 2>/dev/null; }
 unreachable() { [ -n "$(boot_id "$1")" ] || echo "$1 is unreachable"; }
 same_boot() { case $(boot_id "$1") in '' | "$2") echo "$1 has not come back from its reboot" ;; esac }
@@ -80,7 +88,7 @@ configure() {
 unverified=''
 while IFS='|' read -r name is_revert mode image kubelet; do
   if [ "$mode" = unknown ]; then
-    await 0 unreachable "$name" || stop "$complaint"
+    await 0 unreachable "$name" || stop "$complaint" "$without_rollout"
     [ "$(change "$name")" = none ] || fail "$name is reachable now, but its steps could not be planned. Apply again."
     continue
   fi

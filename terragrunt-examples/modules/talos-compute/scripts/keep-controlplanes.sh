@@ -39,8 +39,8 @@ jq 'map_values(.value)' "$work/outputs" >"$VARIABLES_FILE"
 load
 listed=$(for name; do is_voter "$name" && members "$name"; done)
 [ -n "$listed" ] || fail "No remaining control plane lists the members of etcd. Nothing was changed. Repair them, and apply again."
-for name in $leaving; do
-  member=$(printf '%s\n' "$listed" | awk -v name="$name" '$2 == name {print $1; exit}')
-  [ -z "$member" ] || fail "$name is still a member of etcd. Nothing was changed. Run \`talosctl etcd leave\` on it. If it is lost, run \`talosctl etcd remove-member $member\` on another node."
-done
+remaining=$(for name in $leaving; do
+  printf '%s\n' "$listed" | awk -v name="$name" '$2 == name {printf "%s is still a member of etcd, with the ID %s. ", name, $1; exit}'
+done)
+[ -z "$remaining" ] || fail "${remaining}Nothing was changed. First remove each lost member with \`talosctl etcd remove-member ID\` on another node. Then run \`talosctl etcd leave\` on the others."
 [ "$(printf '%s\n' "$listed" | sort -u | wc -l)" -le $# ] || fail "etcd has more members than the remaining control planes. Nothing was changed. See \`talosctl etcd members\`."

@@ -23,7 +23,10 @@ fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
     cluster.tree.set("REMOVED_NODES", "lunacp02,lunacp03");
     let plan = || cluster.tree.terragrunt(COMPUTE, &["plan", "-refresh=false", "-no-color"]);
     for node in [13, 12] {
-        expect_refusal(&plan()?, "lunacp02 is still a member of etcd");
+        let refusal = plan()?;
+        for member in 2..=node - 10 {
+            expect_refusal(&refusal, &format!("lunacp0{member} is still a member of etcd"));
+        }
         cluster.talosctl(node, "etcd leave")?.expect_ok();
         cluster.site().wipe(node)?;
     }
