@@ -26,11 +26,13 @@ failed='
   | [$output | split("\n *Error: "; "")[1:][] | split("\n\n") | map(select(is_source | not) | words | select(. != ""))[:2] | join(": ")] as $errors
   | {unit: .Name, command: "plan", problems: [$errors[] // ($output | words)]}'
 
-# For other units, each status other than ready, each drift, each problem of a resource or a Talos node, and each other change.
+# For other units, each status other than ready, each drift, each problem of a resource or a Talos node, a wrong root_fingerprint,
+# and each other change.
 planned='
   [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
   | [$objects[].status? | strings | select(. != "ready")] as $statuses
   | [.checks[]? | select(.address.to_display == "check.nodes") | .instances[]?.problems[]?.message | split("\n")[1:][]] as $nodes
+  | [.checks[]? | select(.address.to_display == "check.root_fingerprint") | .instances[]?.problems[]?.message] as $roots
   | [.resource_changes[]? | select(.change.actions - ["no-op", "read"] != [])] as $changes
   | [$changes[] | select(.change.before.drift | length == 0).address] as $unapplied
   | {unit: $unit, command: (if $changes == [] then "plan" else "apply" end), problems: [
@@ -38,6 +40,7 @@ planned='
       $objects[].drift[]?,
       ($objects[] | "\(.name?): \(.problems[]?)"),
       $nodes[],
+      $roots[],
       ($unapplied | select(. != []) | "its configuration was not applied: \(join(", "))")
     ]}'
 

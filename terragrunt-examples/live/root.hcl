@@ -76,7 +76,7 @@ terraform {
 
   before_hook "overrides" {
     commands = ["plan", "apply"]
-    execute  = ["sh", "-c", "echo \"$0\" >&2", "Note: the environment overrides settings: ${join(", ", local.overrides)}."]
+    execute  = ["sh", "-c", "echo \"$0\" >&2", "Note: the environment overrides settings: ${join(", ", local.overrides)}. A unit's own file still overrides those of common."]
     if       = length(local.overrides) > 0
   }
 

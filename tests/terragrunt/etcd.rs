@@ -209,6 +209,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
 
     let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
     assert_eq!(night.code, 0, "nothing is left to do: {night}");
+    the_nightly_check_fails_for_a_wrong_root(&tree)?;
     the_nightly_check_fails_for_a_drop_in(&site, &tree)?;
     a_shared_default_meets_one_member(&site, &tree)?;
 
@@ -225,6 +226,15 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let kept = first.root_text(&["ls", "/var/lib/etcd/deleted"])?;
     assert_eq!(kept.lines().count(), 3, "data is kept by default: {kept}");
     site.down()
+}
+
+fn the_nightly_check_fails_for_a_wrong_root(tree: &Tree) -> Outcome {
+    let file = tree.live("etcd/ca/ca.hcl");
+    let original = fs::read_to_string(&file)?;
+    fs::write(&file, original.replace("# root_fingerprint", "root_fingerprint"))?;
+    let night = tree.shell("etcd/ca", "../../nightly.sh 2>&1")?;
+    assert!(night.code == 2 && night.text.contains("  - root_fingerprint is not"), "{night}");
+    Ok(fs::write(file, original)?)
 }
 
 /// The plan is empty and the status is `ready`, so only `problems` shows it.

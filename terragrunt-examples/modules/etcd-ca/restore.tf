@@ -20,7 +20,7 @@ variable "root_fingerprint" {
 check "root_fingerprint" {
   assert {
     condition     = local.ca.root_fingerprint == null ? true : lower(replace(local.ca.root_fingerprint, "/[:\\s]/", "")) == etcd_step_ca.this.root_fingerprint
-    error_message = "root_fingerprint is not the root of the CA ${local.ca.name}, so a restore would fail. Set it to the output root_fingerprint."
+    error_message = "root_fingerprint is not the root of the CA ${local.ca.name}, so a restore would fail. If clients trust this CA, set it to the output root_fingerprint."
   }
 }
 

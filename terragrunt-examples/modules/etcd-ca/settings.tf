@@ -13,7 +13,7 @@ variable "settings" {
 }
 
 variable "is_new" {
-  description = "Whether the unit has never been applied. Only then is a port refused that another unit of settings has."
+  description = "Whether the unit has never been applied. Only then are another unit's port, and a root_fingerprint without a restore, refused."
   type        = bool
   default     = false
 }

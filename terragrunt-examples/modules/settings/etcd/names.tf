@@ -42,6 +42,12 @@ locals {
     for name, setting in local.suggested : "common/etcd.hcl sets ${name}, which is no setting. Set ${setting}, or rename that local."
     if !local.is_derived && contains(local.present, name) && !contains(local.present, setting)
   ]
+
+  # These restrict a CA, so they must not be taken for helpers.
+  misplaced_ca_settings = [
+    for name in ["max_lifetime", "may_issue", "root_fingerprint"] : "${name} has no effect in common/etcd.hcl. Set it in ${local.file}."
+    if local.is_ca && !local.is_derived && !can(local.own[name]) && length(setintersection(local.present, [name, "ca_${name}"])) > 0
+  ]
 }
 
 module "names" {

@@ -31,6 +31,10 @@ locals {
   final_uses_aws    = try(local.merged.final_snapshot.kms_key_id == local.written.kms_key_id, false)
   final_has_own_kms = try(local.merged.final_snapshot.kms_endpoint != null, false)
 
+  # With none of these, a new CA generates its root.
+  root_sources = ["import_certificate", "import_certificate_file", "parent_root", "take_over_unit"]
+  has_root     = local.restore != null || anytrue([for name in local.root_sources : try(local.merged[name] != null, false)])
+
   # Each rule is a condition and its message.
   rules = {
     both = [
@@ -59,6 +63,10 @@ locals {
       ],
     ]
     ca = [
+      [
+        var.is_new && try(local.merged.root_fingerprint != null, false) && !local.has_root,
+        "${local.file} has the root_fingerprint of an existing CA, but the unit has no state. To restore that CA from its bucket, set ETCD_RESTORE_LOST=true, or else set restore in that file. To import it, or to create another one, first remove root_fingerprint.",
+      ],
       [local.has_backup && !can(local.blocks.s3) && !can(local.blocks.directory), "A CA's backup requires backup.s3.bucket in common/etcd.hcl."],
       [
         try(local.blocks.kms_key_id == local.written.kms_key_id, false),
@@ -71,7 +79,7 @@ locals {
     ]
   }
   refusals = concat(
-    module.names.refusals, local.unused_helpers, local.collisions,
+    module.names.refusals, local.unused_helpers, local.misplaced_ca_settings, local.collisions,
     [for rule in concat(local.rules.both, local.rules[var.kind]) : rule[1] if rule[0]],
   )
 

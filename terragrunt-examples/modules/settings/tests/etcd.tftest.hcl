@@ -129,3 +129,28 @@ run "a_file_of_0_5_0_keeps_its_nodes_and_gains_no_retention" {
     error_message = jsonencode(output.variables)
   }
 }
+
+run "refuses_to_generate_a_root_for_a_pinned_ca" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    kind     = "ca"
+    is_new   = true
+    settings = { unit = "ca", shared = run.common.merged, own = { root_fingerprint = "ab" } }
+  }
+  expect_failures = [output.variables]
+}
+
+run "refuses_a_pin_that_nothing_reads" {
+  command = plan
+  module {
+    source = "./etcd"
+  }
+  variables {
+    kind     = "ca"
+    settings = { unit = "ca", shared = merge(run.common.merged, { ca_root_fingerprint = "ab" }) }
+  }
+  expect_failures = [output.variables]
+}
