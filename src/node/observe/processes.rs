@@ -8,10 +8,7 @@ use std::{
     path::Path,
 };
 
-use formats::{
-    backup::{Job, job_file},
-    etcd::member,
-};
+use formats::backup::{Job, job_file, source_owner};
 
 use super::v2_keys;
 use crate::{
@@ -64,11 +61,7 @@ fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
         let schedule = schedule_of(owner)?;
         let text = bounded::text(&root.at(&job_file(&schedule)))?;
         let job = serde_json::from_str::<Job>(&text).ok().filter(|job| job.talos.is_none())?;
-        Some(if job.ca_directory.is_some() {
-            format!("etcd_step_ca/{}", job.cluster.as_str().strip_prefix("ca-")?)
-        } else {
-            member::owner(&job.cluster)
-        })
+        Some(source_owner(&job.cluster, job.ca_directory.is_some()))
     };
     ledger.owners.keys().filter_map(cluster).collect()
 }
