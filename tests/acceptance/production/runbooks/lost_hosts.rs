@@ -95,6 +95,7 @@ mod soak {
         let operator = Operator::start("former-hosts", 3)?;
         let edits = edits(&operator)?;
         recover(&operator, &edits)?;
+        operator.on(4, &format!("{HELPER} backup ca --now"))?;
         (4..=6).try_for_each(|host| operator.host(host).kill())?;
         operator.place(&[1, 2, 3])?;
         operator.add(CA, &edits[2].1)?;
