@@ -1,8 +1,8 @@
 //! Keeps the outdated copy on a former host from becoming the source of the CA's keys.
 //!
 //! The active host fails and is replaced. Later, a cluster is registered or the intermediate is
-//! rotated. If the host returns and is put back into `nodes`, it still signs, so it looks like the
-//! most recent copy. The standby would be overwritten with it, and a `restore` block would be
+//! rotated. If the host returns and is added to `nodes` again, it still signs, so it looks like
+//! the most recent copy. The standby would be overwritten with it, and a `restore` block would be
 //! ignored. The next backup would then make that copy `latest`.
 
 use model::Problems;
