@@ -34,6 +34,11 @@ impl Generation {
     /// The generation of the resource `id` on a host whose file has this text, or is missing.
     pub fn number_in(text: Option<&str>, id: &str) -> u32 {
         let record = text.and_then(|text| serde_json::from_str::<Self>(text).ok());
+        Self::number_of(record.as_ref(), id)
+    }
+
+    /// The generation of the resource `id` on a host that has this record, or none.
+    pub fn number_of(record: Option<&Self>, id: &str) -> u32 {
         record.filter(|record| record.id == id).map_or(Self::FIRST, |record| record.number)
     }
 

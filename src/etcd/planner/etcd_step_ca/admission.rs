@@ -3,7 +3,9 @@
 
 use model::Problems;
 
-use super::{config::Config, desired::Desired, names, observed::Observed, render, takeover};
+use super::{
+    config::Config, desired::Desired, former_host, names, observed::Observed, render, takeover,
+};
 use crate::{
     config::{common::Common, node::NodeConfig},
     host::{disk_space, unmanaged},
@@ -30,7 +32,14 @@ pub(super) fn admit(
         check_consumers(desired, &node.host, host, problems);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
-                refuse_existing(desired, &node.host, problems);
+                let refusal = refuse_existing(desired, &node.host, problems);
+                if desired.restore.is_some() {
+                    refusal.add_line(&format!(
+                        "If the CA has run on other hosts since, do not import this outdated \
+                         copy. Move it aside, and apply again to restore the backup:\n  {}",
+                        former_host::removal_command(desired, &node.host, &owner.id)
+                    ));
+                }
             }
             continue;
         }

@@ -7,15 +7,16 @@
 
 use model::Problems;
 
-use super::{View, copies};
+use super::{Desired, View, copies};
 use crate::{
     config::common::Common,
     lifecycle::on_hosts::{OnHosts as _, leave_command},
     observation::{facts::HostFacts, generation::Generation},
 };
 
-fn generation(host: &HostFacts) -> u32 {
-    host.generation.as_ref().map_or(Generation::FIRST, |record| record.number)
+/// Moves the copy of the CA `id` aside, together with its backup schedules.
+pub(super) fn removal_command(desired: &Desired, address: &str, id: &str) -> String {
+    format!("ssh {address} {} --forgotten", leave_command(&desired.owner(), id))
 }
 
 /// Whether `current` has other keys than `host`, or a consumer that `host` lacks.
@@ -29,6 +30,7 @@ fn lacks_changes(host: &HostFacts, current: &HostFacts) -> bool {
 /// Accepts that copy if there is no better source. The view must have the facts of the new hosts.
 pub fn refuse_former_host(view: &View, problems: &mut Problems) {
     let View { before: Some(before), desired, observed, known, .. } = view else { return };
+    let generation = |host: &HostFacts| Generation::number_of(host.generation.as_ref(), &before.id);
     let joining = desired.joining(before);
     let source = copies::source(desired, observed).filter(|key| joining.contains(*key));
     let Some((key, host)) = source.and_then(|key| Some((key, observed.host(key)?))) else { return };
@@ -46,7 +48,7 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
         None if has_served && desired.restore.is_some() => "the backup",
         _ => return,
     };
-    let (address, leave) = (&desired.nodes[key].host, leave_command(&desired.owner(), &desired.id));
+    let address = &desired.nodes[key].host;
     problems
         .error(
             Common::NODES.key(key.as_str()),
@@ -58,17 +60,15 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
         )
         .hint(format!(
             "Remove it from that host, and apply again. The command moves the copy aside. Keep it \
-             until the apply has succeeded.\n  ssh {address} {leave} --forgotten"
+             until the apply has succeeded.\n  {}",
+            removal_command(desired, address, &desired.id)
         ));
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::{
-        Desired,
-        fixture::{bare, pair, pair_hosts, read, two},
-    };
+    use crate::etcd_step_ca::fixture::{bare, pair, pair_hosts, read, two};
 
     /// Node 1 moves from a wiped host to one that has an active copy.
     fn is_refused(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> bool {
@@ -97,8 +97,8 @@ mod tests {
     #[test]
     fn a_copy_is_accepted_if_it_is_newer_than_the_standby_or_the_state() {
         let record = |number| {
-            let (id, digests, by) = Default::default();
-            Some(Generation { id, number, digests, by })
+            let (digests, by) = Default::default();
+            Some(Generation { id: read(&two()).id, number, digests, by })
         };
         for (own, of_standby, expected) in [(3, 4, true), (3, 2, false), (5, 5, false)] {
             let refused = is_refused(|_, active, standby| {

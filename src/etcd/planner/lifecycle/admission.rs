@@ -1,6 +1,6 @@
 //! Checks that apply to the creation of any resource on hosts.
 
-use model::{Path, Problems};
+use model::{Path, Problem, Problems};
 
 use crate::{
     config::{common::Common, node::NodeConfig},
@@ -112,10 +112,16 @@ pub(crate) fn reachable<'a>(
 }
 
 /// Refuses to create a resource that a host has under another ID.
-pub(crate) fn refuse_existing<D: OnHosts>(desired: &D, host: &str, problems: &mut Problems) {
+pub(crate) fn refuse_existing<'a, D: OnHosts>(
+    desired: &D,
+    host: &str,
+    problems: &'a mut Problems,
+) -> &'a mut Problem {
     let cause = "This provider created it, but it is not in this state. Nothing was changed.";
     let name = desired.name();
     let hint = import_hint(name, desired.nodes().values().map(|node| node.host.as_str()));
     let summary = format!("{} already exists on {host}", titled::<D>(name.as_str()));
-    problems.error(Common::NAME, summary, cause).hint(hint);
+    let problem = problems.error(Common::NAME, summary, cause);
+    problem.hint(hint);
+    problem
 }

@@ -92,19 +92,33 @@ mod soak {
 
     #[test]
     fn a_second_recovery_on_the_original_hosts_uses_none_of_their_copies() -> Outcome {
-        let operator = Operator::start("former-hosts", 3)?;
+        recover_twice(Operator::start("former-hosts", 3)?, true)
+    }
+
+    #[test]
+    fn a_second_recovery_without_the_state_uses_no_original_copy() -> Outcome {
+        recover_twice(Operator::start("former-stateless", 3)?, false)
+    }
+
+    fn recover_twice(operator: Operator, has_state: bool) -> Outcome {
         let edits = edits(&operator)?;
         recover(&operator, &edits)?;
         operator.on(4, &format!("{HELPER} backup ca --now"))?;
         (4..=6).try_for_each(|host| operator.host(host).kill())?;
         operator.place(&[1, 2, 3])?;
         operator.add(CA, &edits[2].1)?;
+        let summary = if has_state {
+            "An outdated copy of CA main is on"
+        } else {
+            operator.follow("rm terraform.tfstate")?.expect_ok();
+            "CA main already exists on"
+        };
         let apply = || operator.follow(&format!("tofu apply -target={CA}"));
         for host in [1, 2] {
             let (refusal, address) = (apply()?, operator.address(host));
-            refusal.expect_output(&format!("An outdated copy of CA main is on {address}"));
+            refusal.expect_output(&format!("{summary} {address}"));
             assert!(!refusal.text.contains("Modifying..."), "{refusal}");
-            let command = hint(&refusal, "leave etcd_step_ca").split_once(&address);
+            let command = hint(&refusal, &format!("ssh {address} ")).split_once(&address);
             operator.on(host, command.ok_or("a command")?.1)?;
         }
         let restore = apply()?;

@@ -92,3 +92,15 @@ fn a_finished_ca_must_be_imported_and_an_unfinished_one_resumes() {
     assert_eq!(admitted(&observed, Some(&desired.id)), Vec::<String>::new());
     assert!(observed.host(&key()).is_some());
 }
+
+#[test]
+fn a_restore_without_the_state_explains_how_to_remove_a_former_copy() {
+    let former = read(&config());
+    for restore in [None, Some("latest".to_owned())] {
+        let desired = Desired { id: String::new(), restore, ..former.clone() };
+        let mut problems = Problems::default();
+        admit(&desired, &observation_of(host(&former)), None, &mut problems);
+        let command = format!("leave etcd_step_ca/main {} --forgotten", former.id);
+        assert_eq!(problems.0[0].hint.contains(&command), desired.restore.is_some());
+    }
+}
