@@ -68,7 +68,7 @@ locals {
 
   member_refusals = [
     for member in local.members :
-    "${member.hostname} is still a member of etcd. Restore controlplanes, or run `talosctl etcd leave` on it. If it is lost, run `talosctl etcd remove-member ${member.id}`."
+    "${member.hostname} is still a member of etcd. Restore controlplanes, or remove it: with `talosctl etcd remove-member ${member.id}` if it is lost, and otherwise with `talosctl etcd leave` once all members are healthy."
     if can(var.observation.first_attributes[member.hostname]) && !can(var.nodes[member.hostname])
   ]
 

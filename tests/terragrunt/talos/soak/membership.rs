@@ -1,8 +1,8 @@
 //! Real Talos nodes that leave the cluster, or that the state does not know.
 
-use std::fs;
+use std::{error::Error, fs};
 
-use tests::{Outcome, page};
+use tests::{Outcome, Run, cluster::until, page};
 
 use crate::{
     talos::{
@@ -13,6 +13,17 @@ use crate::{
     tree::Tree,
 };
 
+/// Runs the guide's commands for a control plane. Those of kubectl and the reset are only printed,
+/// because the site has no Kubernetes, and a container has no disk to erase.
+fn leave(cluster: &Cluster, node: u8) -> Result<Run, Box<dyn Error>> {
+    let commands = page::code(GUIDE, "### Fewer control planes", "shell")?.concat();
+    let commands = commands
+        .replace("talosctl --nodes fd00:102::13 reset", "echo reset")
+        .replace("::13", &format!("::{node}"))
+        .replace("kubectl", "echo kubectl");
+    cluster.tree.shell("", &format!("export TALOSCONFIG=talosconfig\n{commands}"))
+}
+
 #[test]
 fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
     let mut cluster = Cluster::boot(Tree::new()?, 3)?;
@@ -22,12 +33,19 @@ fn control_planes_leave_etcd_before_their_vms_are_deleted() -> Outcome {
     cluster.tree.edit(FILE, "controlplanes = 3", "controlplanes = 1")?;
     cluster.tree.set("REMOVED_NODES", "lunacp02,lunacp03");
     let plan = || cluster.tree.terragrunt(COMPUTE, &["plan", "-refresh=false", "-no-color"]);
+    assert_eq!(cluster.voters()?, 3);
+    cluster.site().stop(12)?;
+    let refused = leave(&cluster, 13)?;
+    assert!(!refused.text.contains("kubectl delete"), "{refused}");
+    until("the others have a quorum", || cluster.site().etcd_shell(11, "etcdctl put a b").is_ok())?;
+    cluster.site().start(12)?;
+    until("the member is back", || cluster.site().etcd_shell(12, "etcdctl get a").is_ok())?;
     for node in [13, 12] {
         let refusal = plan()?;
         for member in 2..=node - 10 {
             expect_refusal(&refusal, &format!("lunacp0{member} is still a member of etcd"));
         }
-        cluster.talosctl(node, "etcd leave")?.expect_ok();
+        leave(&cluster, node)?.expect_output("kubectl delete");
         cluster.site().wipe(node)?;
     }
     plan()?.expect_output("node[\"lunacp03\"] will be destroyed");
