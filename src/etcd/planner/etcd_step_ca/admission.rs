@@ -30,21 +30,24 @@ pub(super) fn admit(
         check_host(&node.host, host, &place, problems);
         disk_space::check(&node.host, host, &[disk_space::BINARIES], &place, problems);
         check_consumers(desired, &node.host, host, problems);
+        let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
                 let refusal = refuse_existing(desired, &node.host, problems);
-                if desired.restore.is_some() {
+                if let Some(root) = root.filter(|_| desired.restore.is_some())
+                    && desired.root_fingerprint.as_ref().is_none_or(|own| own == root)
+                {
                     refusal.add_line(&format!(
-                        "If the CA has run on other hosts since, do not import this outdated \
-                         copy. Move it aside, and apply again to restore the backup:\n  {}",
-                        former_host::removal_command(desired, &node.host, &owner.id)
+                        "Its root fingerprint is {root}. If that is the backup's root, and this \
+                         CA has since run on other hosts, the copy is outdated. Only in that \
+                         case, remove it instead of importing it. {}",
+                        former_host::removal(desired, &owner.id, &node.host, host)
                     ));
                 }
             }
             continue;
         }
         let directory = names::directory(desired.instance.as_ref());
-        let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
         let is_restored =
             desired.root_fingerprint.is_some() && desired.root_fingerprint.as_ref() == root;
         if !is_restored && host.files.get(&directory).is_some_and(|file| file.populated) {

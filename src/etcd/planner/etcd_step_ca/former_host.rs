@@ -6,17 +6,34 @@
 //! ignored. The next backup would then make that copy `latest`.
 
 use model::Problems;
+use semver::Version;
 
 use super::{Desired, View, copies};
 use crate::{
     config::common::Common,
     lifecycle::on_hosts::{OnHosts as _, leave_command},
-    observation::{facts::HostFacts, generation::Generation},
+    observation::{
+        facts::{Fact, HostFacts},
+        generation::Generation,
+    },
 };
 
-/// Moves the copy of the CA `id` aside, together with its backup schedules.
-pub(super) fn removal_command(desired: &Desired, address: &str, id: &str) -> String {
-    format!("ssh {address} {} --forgotten", leave_command(&desired.owner(), id))
+/// The first `etcd-node` whose `leave` has `--forgotten`, which also removes backup schedules.
+const FORGOTTEN_SINCE: Version = Version::new(0, 6, 0);
+
+/// How to move the copy of the CA `id` aside.
+pub(super) fn removal(desired: &Desired, id: &str, address: &str, host: &HostFacts) -> String {
+    let leave = leave_command(&desired.owner(), id);
+    let ending = match Version::parse(&host.other_timer_helper) {
+        Ok(version) if version < FORGOTTEN_SINCE => {
+            "\nRepeat it for each backup schedule of the CA that `etcd-node status` lists there."
+        }
+        _ => " --forgotten",
+    };
+    format!(
+        "Run this on {address}, and apply again. The command moves the copy aside. Keep it until \
+         the apply has succeeded.\n  {leave}{ending}"
+    )
 }
 
 /// Whether `current` has other keys than `host`, or a consumer that `host` lacks.
@@ -27,7 +44,8 @@ fn lacks_changes(host: &HostFacts, current: &HostFacts) -> bool {
     })
 }
 
-/// Accepts that copy if there is no better source. The view must have the facts of the new hosts.
+/// Accepts that copy only if no better source can exist. The view must have the facts of the new
+/// hosts.
 pub fn refuse_former_host(view: &View, problems: &mut Problems) {
     let View { before: Some(before), desired, observed, known, .. } = view else { return };
     let generation = |host: &HostFacts| Generation::number_of(host.generation.as_ref(), &before.id);
@@ -39,16 +57,33 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
     }
     // An interrupted move or restore has left neither.
     let has_served = host.generation.is_some() || host.has_backup_schedule;
-    let current = copies::source(before, known).and_then(|key| {
-        let fresh = observed.host(key).filter(|_| !joining.contains(key));
-        fresh.or_else(|| known.host(key)).filter(|current| generation(current) >= generation(host))
+    let mut staying = desired.clone();
+    staying.nodes.retain(|key, _| !joining.contains(key));
+    let standby = copies::source(&staying, observed).and_then(|key| observed.host(key));
+    let last_source = copies::source(before, known).and_then(|key| {
+        observed.host(key).filter(|_| !joining.contains(key)).or_else(|| known.host(key))
     });
-    let other = match current {
-        Some(current) if has_served || lacks_changes(host, current) => "the current keys",
-        None if has_served && desired.restore.is_some() => "the backup",
-        _ => return,
-    };
+    let loses_changes = standby.into_iter().chain(last_source).any(|current| {
+        generation(current) >= generation(host) && (has_served || lacks_changes(host, current))
+    });
+    let is_unreachable = |key| matches!(observed.hosts.get(key), Some(Fact::Unknown(_)));
     let address = &desired.nodes[key].host;
+    let remove = removal(desired, &desired.id, address, host);
+    let (other, hint) = if loses_changes {
+        ("the current keys", remove)
+    } else if has_served && standby.is_none() && desired.restore.is_some() {
+        ("the backup", remove)
+    } else if has_served && staying.nodes.keys().any(is_unreachable) {
+        let hint = format!(
+            "Make that node reachable, or add a restore block. If no newer copy or backup is \
+             left, remove the lost hosts from nodes and the CA from the state, and import it with \
+             the ID {}@{address}.",
+            desired.name
+        );
+        ("that of an unreachable node", hint)
+    } else {
+        return;
+    };
     problems
         .error(
             Common::NODES.key(key.as_str()),
@@ -58,11 +93,7 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
                  used instead of {other}. Nothing was changed."
             ),
         )
-        .hint(format!(
-            "Remove it from that host, and apply again. The command moves the copy aside. Keep it \
-             until the apply has succeeded.\n  {}",
-            removal_command(desired, address, &desired.id)
-        ));
+        .hint(hint);
 }
 
 #[cfg(test)]
@@ -71,7 +102,7 @@ mod tests {
     use crate::etcd_step_ca::fixture::{bare, pair, pair_hosts, read, two};
 
     /// Node 1 moves from a wiped host to one that has an active copy.
-    fn is_refused(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> bool {
+    fn moving(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> View {
         let mut moved = two();
         moved.common.nodes.get_mut("1").expect("a node").host = "10.0.1.30".to_owned();
         let before = Desired { generation: 4, ..read(&two()) };
@@ -79,9 +110,38 @@ mod tests {
         change(&mut desired, &mut first, &mut second);
         let known = pair(bare(), second.clone());
         let view = View::of(desired.succeeding(&before), pair(first, second));
+        View { before: Some(before), known, ..view }
+    }
+
+    fn hint(view: &View) -> Option<String> {
         let mut problems = Problems::new();
-        refuse_former_host(&View { before: Some(before), known, ..view }, &mut problems);
-        problems.has_errors()
+        refuse_former_host(view, &mut problems);
+        problems.0.pop().map(|problem| problem.hint)
+    }
+
+    fn is_refused(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> bool {
+        hint(&moving(change)).is_some()
+    }
+
+    #[test]
+    fn a_standby_is_protected_while_it_is_unreachable_and_when_it_returns() {
+        let mut view = moving(|_, active, _| active.has_backup_schedule = true);
+        let unknown = Fact::Unknown("connection timed out".to_owned());
+        *view.known.hosts.values_mut().next_back().expect("a standby") = unknown.clone();
+        assert!(hint(&view).expect("a refusal").contains(" leave "));
+        *view.observed.hosts.values_mut().next_back().expect("a standby") = unknown;
+        assert!(!hint(&view).expect("a refusal").contains(" leave "));
+    }
+
+    #[test]
+    fn the_command_suits_the_hosts_helper() {
+        for (version, has_flag) in [("", true), ("0.6.0", true), ("0.5.0", false)] {
+            let view = moving(|_, active, standby| {
+                register(standby);
+                version.clone_into(&mut active.other_timer_helper);
+            });
+            assert_eq!(hint(&view).expect("a refusal").contains("--forgotten"), has_flag);
+        }
     }
 
     fn register(host: &mut HostFacts) {
@@ -101,7 +161,9 @@ mod tests {
             Some(Generation { id: read(&two()).id, number, digests, by })
         };
         for (own, of_standby, expected) in [(3, 4, true), (3, 2, false), (5, 5, false)] {
-            let refused = is_refused(|_, active, standby| {
+            let refused = is_refused(|desired, active, standby| {
+                // The block has no effect while the standby has the keys.
+                desired.restore = Some("latest".to_owned());
                 (active.generation, standby.generation) = (record(own), record(of_standby));
             });
             assert_eq!(refused, expected, "{own} and {of_standby}");

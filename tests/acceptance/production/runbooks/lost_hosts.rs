@@ -100,6 +100,27 @@ mod soak {
         recover_twice(Operator::start("former-stateless", 3)?, false)
     }
 
+    #[test]
+    fn the_last_copy_of_a_ca_is_imported_from_a_former_host() -> Outcome {
+        let operator = Operator::start("last-copy", 3)?;
+        recover(&operator, &edits(&operator)?)?;
+        let root = operator.attribute(CA, "root_fingerprint")?;
+        (4..=6).try_for_each(|host| operator.host(host).kill())?;
+        operator.place(&[1, 5, 6])?;
+        let (apply, id) =
+            (format!("tofu apply -target={CA}"), format!("main@{}", operator.address(1)));
+        let refusal = operator.follow(&apply)?;
+        refusal.expect_output(&id);
+        assert!(!refusal.text.contains("Modifying..."), "{refusal}");
+        operator.place(&[1, 2, 3])?;
+        operator
+            .follow(&format!("tofu state rm {CA}\ntofu import {CA} {id}\n{apply}"))?
+            .expect_ok();
+        assert_eq!(operator.attribute(CA, "root_fingerprint")?, root);
+        operator.on(1, "systemctl is-active step-ca")?;
+        operator.production.site.down()
+    }
+
     fn recover_twice(operator: Operator, has_state: bool) -> Outcome {
         let edits = edits(&operator)?;
         recover(&operator, &edits)?;
@@ -118,8 +139,7 @@ mod soak {
             let (refusal, address) = (apply()?, operator.address(host));
             refusal.expect_output(&format!("{summary} {address}"));
             assert!(!refusal.text.contains("Modifying..."), "{refusal}");
-            let command = hint(&refusal, &format!("ssh {address} ")).split_once(&address);
-            operator.on(host, command.ok_or("a command")?.1)?;
+            operator.on(host, hint(&refusal, "leave etcd_step_ca"))?;
         }
         let restore = apply()?;
         restore.expect_output("CA main will be restored");

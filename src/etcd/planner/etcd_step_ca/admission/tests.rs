@@ -96,11 +96,15 @@ fn a_finished_ca_must_be_imported_and_an_unfinished_one_resumes() {
 #[test]
 fn a_restore_without_the_state_explains_how_to_remove_a_former_copy() {
     let former = read(&config());
-    for restore in [None, Some("latest".to_owned())] {
-        let desired = Desired { id: String::new(), restore, ..former.clone() };
+    let latest = Some("latest");
+    for (restore, root, is_offered) in
+        [(None, None, false), (latest, None, true), (latest, Some("another"), false)]
+    {
+        let (restore, root_fingerprint) = (restore.map(str::to_owned), root.map(str::to_owned));
+        let desired = Desired { id: String::new(), restore, root_fingerprint, ..former.clone() };
         let mut problems = Problems::default();
         admit(&desired, &observation_of(host(&former)), None, &mut problems);
         let command = format!("leave etcd_step_ca/main {} --forgotten", former.id);
-        assert_eq!(problems.0[0].hint.contains(&command), desired.restore.is_some());
+        assert_eq!(problems.0[0].hint.contains(&command), is_offered);
     }
 }

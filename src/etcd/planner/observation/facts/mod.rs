@@ -139,8 +139,8 @@ pub struct HostFacts {
     /// The `jobs` that appear to take backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backup_jobs: Vec<String>,
-    /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during
-    /// a takeover.
+    /// Whether an `etcd_backup_schedule` backs the resource up from this host. Only observed with
+    /// `all_processes`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_backup_schedule: bool,
     /// The `jobs` that back a CA up.
