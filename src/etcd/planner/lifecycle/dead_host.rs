@@ -15,6 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use formats::etcd::member::TIMER_HELPER;
 use model::Problem;
 
+/// Follows `leave --forgotten` for a host whose helper may predate that flag.
+pub const OLDER_HELPER: &str =
+    "If an older helper rejects it, see \"If old hosts return\" in \"Disaster recovery\".";
+
 /// What an unreachable host means for a cluster or a CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Impact {
@@ -89,9 +93,7 @@ impl Reported {
              command, or with a longer one from this run:\n{}",
             commands.join("\n")
         );
-        let hint =
-            "If an older helper rejects it, see \"If old hosts return\" in \"Disaster recovery\".";
-        Some(Problem::warning(summary, detail).with_hint(hint))
+        Some(Problem::warning(summary, detail).with_hint(OLDER_HELPER))
     }
 
     /// Whether a CA has reported that it cannot sign without this host.

@@ -9,6 +9,7 @@ use planner::{
     etcd_cluster::names,
     lifecycle::{
         check::Stage,
+        dead_host::OLDER_HELPER,
         on_hosts::{OnHosts, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -56,7 +57,7 @@ pub(super) async fn leave<K: Kind>(
             problem.severity = Severity::Warning;
             problem.add_line(&format!(
                 "That host is no longer needed. To remove what is left on it, run\n  {} \
-                 --forgotten",
+                 --forgotten\n{OLDER_HELPER}",
                 names::leave_command(&desired.owner(), desired.id())
             ));
         } else {
