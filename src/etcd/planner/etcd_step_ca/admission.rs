@@ -35,7 +35,7 @@ pub(super) fn admit(
             if Some(owner.id.as_str()) != id {
                 let refusal = refuse_existing(desired, &node.host, problems);
                 if let Some(root) = root.filter(|_| desired.restore.is_some())
-                    && desired.root_fingerprint.as_ref().is_none_or(|own| own == root)
+                    && desired.expected_root().is_none_or(|own| own == root)
                 {
                     refusal.add_line(&format!(
                         "Its root fingerprint is {root}. If that is the backup's root, and this \

@@ -11,6 +11,7 @@ use crate::{
         duration,
         node::{self, Node},
     },
+    digest,
     host::rendered_file::sha256,
     name::{Name, NodeKey},
     pki::{
@@ -49,6 +50,8 @@ pub struct Desired {
     pub certificate_domain: Option<String>,
     /// The backup that provides the keys if no node has them.
     pub restore: Option<String>,
+    /// `restore.root_fingerprint`, if it is known and valid.
+    pub pinned_root: Option<String>,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
     /// That of a state, or 0 if it is unknown.
@@ -151,9 +154,20 @@ impl Desired {
             previous_unit: config.take_over_unit.cloned(),
             certificate_domain: config.certificate_domain.cloned(),
             restore: config.restore.or_default().from.cloned(),
+            pinned_root: config
+                .restore
+                .or_default()
+                .root_fingerprint
+                .as_deref()
+                .and_then(digest::fingerprint),
             former_active: None,
             generation: config.common.generation.or_default().try_into().unwrap_or_default(),
         })
+    }
+
+    /// The fingerprint that a restored root must have, if it is known.
+    pub fn expected_root(&self) -> Option<&String> {
+        self.root_fingerprint.as_ref().or(self.pinned_root.as_ref())
     }
 
     /// The reference that clusters and clients get.

@@ -94,6 +94,7 @@ impl OnHosts for Desired {
             former_active: None,
             generation: 0,
             restore: None,
+            pinned_root: None,
             ..self.clone()
         }
     }

@@ -17,25 +17,16 @@ use crate::restore::{self, Backup, Error, Subject};
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
 const MAX_BYTES: usize = 1 << 20;
 
-/// The fingerprint that the restored root must have, if it is known.
-pub(super) fn expected_root(desired: &Desired, config: &Config) -> Option<String> {
-    desired.root_fingerprint.clone().or_else(|| configured_root(config))
-}
-
-fn configured_root(config: &Config) -> Option<String> {
-    planner::digest::fingerprint(config.restore.known()?.root_fingerprint.known()?)
-}
-
 async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
-    let fingerprint = expected_root(desired, config);
+    let fingerprint = desired.expected_root().cloned();
     if config.restore.or_default().root_fingerprint.known().is_some() {
-        let configured = configured_root(config).ok_or_else(|| {
+        let configured = desired.pinned_root.as_ref().ok_or_else(|| {
             Error::Config(
                 "restore.root_fingerprint must be a SHA-256 fingerprint of 64 hexadecimal digits"
                     .to_owned(),
             )
         })?;
-        if let Some(own) = fingerprint.as_ref().filter(|own| **own != configured) {
+        if let Some(own) = fingerprint.as_ref().filter(|own| *own != configured) {
             return Err(Error::OtherRoot(format!(
                 "restore.root_fingerprint differs from the root in the state, {own}"
             )));
@@ -76,7 +67,7 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
             let summary = format!("CA {} will be restored from {}", desired.name, backup.name);
             let warning =
                 problems.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
-            if expected_root(desired, config).is_none() {
+            if desired.expected_root().is_none() {
                 warning.hint(
                     "Nothing verifies that root, so any writer of the bucket could have \
                      chosen it. Set restore.root_fingerprint to what `step certificate \

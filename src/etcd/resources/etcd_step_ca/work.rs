@@ -191,8 +191,7 @@ impl CaWork<'_> {
             owner: self.desired.owner(),
             id: self.desired.id.clone(),
             ca_directory: directory,
-            root_fingerprint: restore::expected_root(self.desired, self.job.config)
-                .unwrap_or_default(),
+            root_fingerprint: self.desired.expected_root().cloned().unwrap_or_default(),
             sealed,
         };
         let placed = self.hosts.call(key, "PlaceCa", rpc!(place_ca, request));

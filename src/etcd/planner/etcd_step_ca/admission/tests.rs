@@ -96,12 +96,16 @@ fn a_finished_ca_must_be_imported_and_an_unfinished_one_resumes() {
 #[test]
 fn a_restore_without_the_state_explains_how_to_remove_a_former_copy() {
     let former = read(&config());
-    let latest = Some("latest");
-    for (restore, root, is_offered) in
-        [(None, None, false), (latest, None, true), (latest, Some("another"), false)]
-    {
-        let (restore, root_fingerprint) = (restore.map(str::to_owned), root.map(str::to_owned));
-        let desired = Desired { id: String::new(), restore, root_fingerprint, ..former.clone() };
+    let (latest, another) = (Some("latest"), Some("another"));
+    for (settings, is_offered) in [
+        ([None, None, None], false),
+        ([latest, None, None], true),
+        ([latest, another, None], false),
+        ([latest, None, another], false),
+    ] {
+        let [restore, root_fingerprint, pinned_root] = settings.map(|text| text.map(str::to_owned));
+        let desired =
+            Desired { id: String::new(), restore, root_fingerprint, pinned_root, ..former.clone() };
         let mut problems = Problems::default();
         admit(&desired, &observation_of(host(&former)), None, &mut problems);
         let command = format!("leave etcd_step_ca/main {} --forgotten", former.id);
