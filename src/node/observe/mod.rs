@@ -165,6 +165,7 @@ fn local_facts(
             .filter(|name| is_requested(name))
             .map(|name| owner::fact(root, ledger, name, request.owners.contains(name)))
             .collect(),
+        scheduled_owners: owner::scheduled(root, ledger),
         installation: (!request.owners.is_empty()).then(|| owner::installation(root)),
         journal: journal::all(root)?
             .into_iter()
@@ -192,5 +193,27 @@ fn user(root: &Root, ledger: &Ledger, name: &str) -> UserFact {
             ..absent
         },
         None => absent,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use formats::{backup::job_file, name::Name};
+
+    use super::*;
+    use crate::{
+        ensure::tests::{file, put},
+        test_host::TestHost,
+    };
+
+    #[test]
+    fn every_observation_reports_what_the_schedules_back_up() {
+        let host = TestHost::new();
+        let job = include_str!("../../../tests/fixtures/records/0.6.0/backup-ca.json");
+        let path = job_file(&Name::parse("ca").expect("a name"));
+        put(&host, "etcd_backup_schedule/ca", vec![file(&path, job)]).expect("created");
+        let ledger = Ledger::load(host.root()).expect("a ledger");
+        let facts = local_facts(host.root(), &ObserveRequest::default(), &ledger).expect("facts");
+        assert_eq!(facts.scheduled_owners, ["etcd_step_ca/main"]);
     }
 }

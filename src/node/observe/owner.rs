@@ -1,13 +1,13 @@
 //! Facts about the resources in the ledger, and about the helper's own files.
 
 use formats::{
-    backup::{RECORD_FORMAT, Record, record_file},
+    backup::{Job, RECORD_FORMAT, Record, job_file, record_file, source_owner},
     metrics::{CERTIFICATES_FILE, HELPER_FILE},
 };
 
 use crate::{
     ensure::CURRENT,
-    files::{record, root::Root},
+    files::{bounded, record, root::Root},
     proto::{FileQuery, InstallationFact, LoadedEdit, OwnerFact, UnitFact},
     state::{
         ledger::{ItemKind, Ledger, SharedKind, schedule_of},
@@ -15,6 +15,16 @@ use crate::{
     },
     system::unit,
 };
+
+/// The clusters and CAs that the backup schedules on this host cover.
+pub(super) fn scheduled(root: &Root, ledger: &Ledger) -> Vec<String> {
+    let source = |owner: &String| {
+        let text = bounded::text(&root.at(&job_file(&schedule_of(owner)?)))?;
+        let job = serde_json::from_str::<Job>(&text).ok().filter(|job| job.talos.is_none())?;
+        Some(source_owner(&job.cluster, job.ca_directory.is_some()))
+    };
+    ledger.owners.keys().filter_map(source).collect()
+}
 
 /// `is_named` is whether the request asks for this owner in particular.
 pub(super) fn fact(root: &Root, ledger: &Ledger, name: &str, is_named: bool) -> OwnerFact {

@@ -8,14 +8,12 @@ use std::{
     path::Path,
 };
 
-use formats::backup::{Job, job_file, source_owner};
-
 use super::v2_keys;
 use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     proto::{EtcdProcess, ObserveResponse},
-    state::ledger::{Ledger, Ownership, schedule_of},
+    state::ledger::{Ledger, Ownership},
     system::{
         account,
         port::unit_of,
@@ -48,22 +46,10 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
         jobs,
         backup_jobs,
         ca_backup_jobs,
-        scheduled_owners: scheduled_owners(root, ledger),
         has_all_processes: true,
         processes,
         ..ObserveResponse::default()
     })
-}
-
-/// The clusters and CAs that the backup schedules on this host cover.
-fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
-    let cluster = |owner: &String| {
-        let schedule = schedule_of(owner)?;
-        let text = bounded::text(&root.at(&job_file(&schedule)))?;
-        let job = serde_json::from_str::<Job>(&text).ok().filter(|job| job.talos.is_none())?;
-        Some(source_owner(&job.cluster, job.ca_directory.is_some()))
-    };
-    ledger.owners.keys().filter_map(cluster).collect()
 }
 
 /// The etcd that a stopped service would start.

@@ -416,8 +416,7 @@ pub struct ObserveResponse {
     /// The `jobs` that appear to take backups.
     #[prost(string, repeated, tag = "38")]
     pub backup_jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The clusters that a backup schedule on this host covers, as ledger owners. Only set with
-    /// `all_processes`.
+    /// The clusters and CAs that a backup schedule on this host covers, as ledger owners.
     #[prost(string, repeated, tag = "39")]
     pub scheduled_owners: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Not set if no firewall was detected, or if none was requested.

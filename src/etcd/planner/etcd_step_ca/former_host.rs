@@ -56,7 +56,7 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
         return;
     }
     // An interrupted move or restore has left neither.
-    let has_served = host.generation.is_some() || host.has_backup_schedule;
+    let has_served = host.generation.is_some() || host.scheduled_owners.contains(&desired.owner());
     let mut staying = desired.clone();
     staying.nodes.retain(|key, _| !joining.contains(key));
     let standby = copies::source(&staying, observed).and_then(|key| observed.host(key));
@@ -66,19 +66,23 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
     let loses_changes = standby.into_iter().chain(last_source).any(|current| {
         generation(current) >= generation(host) && (has_served || lacks_changes(host, current))
     });
-    let is_unreachable = |key| matches!(observed.hosts.get(key), Some(Fact::Unknown(_)));
+    let unreachable = staying
+        .nodes
+        .iter()
+        .find(|(key, _)| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_))));
     let address = &desired.nodes[key].host;
     let remove = removal(desired, &desired.id, address, host);
     let (other, hint) = if loses_changes {
         ("the current keys", remove)
     } else if has_served && standby.is_none() && desired.restore.is_some() {
         ("the backup", remove)
-    } else if has_served && staying.nodes.keys().any(is_unreachable) {
+    } else if has_served && let Some((_, node)) = unreachable {
+        // The block has no effect while a standby has the keys.
+        let restore = if standby.is_none() { ", or add a restore block" } else { "" };
         let hint = format!(
-            "Make that node reachable, or add a restore block. If no newer copy or backup is \
-             left, remove the lost hosts from nodes and the CA from the state, and import it with \
-             the ID {}@{address}.",
-            desired.name
+            "Make {} reachable{restore}. If no newer copy or backup is left, remove the lost \
+             hosts from nodes and the CA from the state, and import it with the ID {}@{address}.",
+            node.host, desired.name
         );
         ("that of an unreachable node", hint)
     } else {
@@ -125,12 +129,14 @@ mod tests {
 
     #[test]
     fn a_standby_is_protected_while_it_is_unreachable_and_when_it_returns() {
-        let mut view = moving(|_, active, _| active.has_backup_schedule = true);
+        let mut view = moving(|desired, active, _| active.scheduled_owners.push(desired.owner()));
         let unknown = Fact::Unknown("connection timed out".to_owned());
         *view.known.hosts.values_mut().next_back().expect("a standby") = unknown.clone();
         assert!(hint(&view).expect("a refusal").contains(" leave "));
         *view.observed.hosts.values_mut().next_back().expect("a standby") = unknown;
-        assert!(!hint(&view).expect("a refusal").contains(" leave "));
+        let hint = hint(&view).expect("a refusal");
+        let standby = &view.desired.nodes.values().next_back().expect("a standby").host;
+        assert!(hint.contains(standby) && !hint.contains(" leave "), "{hint}");
     }
 
     #[test]
@@ -161,12 +167,13 @@ mod tests {
             Some(Generation { id: read(&two()).id, number, digests, by })
         };
         for (own, of_standby, expected) in [(3, 4, true), (3, 2, false), (5, 5, false)] {
-            let refused = is_refused(|desired, active, standby| {
-                // The block has no effect while the standby has the keys.
-                desired.restore = Some("latest".to_owned());
-                (active.generation, standby.generation) = (record(own), record(of_standby));
-            });
-            assert_eq!(refused, expected, "{own} and {of_standby}");
+            for restore in [None, Some("latest")] {
+                let refused = is_refused(|desired, active, standby| {
+                    desired.restore = restore.map(str::to_owned);
+                    (active.generation, standby.generation) = (record(own), record(of_standby));
+                });
+                assert_eq!(refused, expected, "{own} and {of_standby}, restore {restore:?}");
+            }
         }
     }
 
@@ -175,7 +182,8 @@ mod tests {
         for (restores, has_served) in [(true, true), (true, false), (false, true)] {
             let refused = is_refused(|desired, active, standby| {
                 desired.restore = restores.then(|| "latest".to_owned());
-                (active.has_backup_schedule, *standby) = (has_served, bare());
+                active.scheduled_owners.extend(has_served.then(|| desired.owner()));
+                *standby = bare();
             });
             assert_eq!(refused, restores && has_served);
         }

@@ -112,9 +112,6 @@ impl Kind for EtcdStepCa {
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
         let mut request = observe::request(desired);
-        // This includes the backup schedules, which identify a former host.
-        request.all_processes =
-            stage == Stage::PlanJoin || (stage == Stage::Change && desired.restore.is_some());
         if *key == desired.active && matches!(stage, Stage::PlanCreation | Stage::Creation) {
             observe::add_import(desired, &mut request);
         }

@@ -112,11 +112,11 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         jobs: response.jobs,
         backup_jobs: response.backup_jobs,
         ca_backup_jobs: response.ca_backup_jobs,
-        has_ca_schedule: response
-            .scheduled_owners
-            .iter()
-            .any(|other| other.starts_with("etcd_step_ca/")),
-        has_backup_schedule: response.scheduled_owners.iter().any(|other| other == owner),
+        has_ca_schedule: response.has_all_processes
+            && response.scheduled_owners.iter().any(|other| other.starts_with("etcd_step_ca/")),
+        has_backup_schedule: response.has_all_processes
+            && response.scheduled_owners.iter().any(|other| other == owner),
+        scheduled_owners: response.scheduled_owners,
         port_conflicts: response
             .port_conflicts
             .into_iter()
@@ -422,6 +422,22 @@ mod tests {
             [member(1, 0, true), member(2, 2, true), member(3, 0, true), member(4, 0, false)];
         assert_eq!(remote_readers(&responses, MemberHealth::Healthy), [2].into());
         assert_eq!(remote_readers(&responses, MemberHealth::NoLeader), [3].into());
+    }
+
+    #[test]
+    fn a_new_schedule_changes_the_stored_facts_only_during_a_takeover() {
+        let owner = "etcd_step_ca/main";
+        for has_all_processes in [false, true] {
+            let [before, after] = [vec![], vec![owner.to_owned()]].map(|scheduled_owners| {
+                let response = ObserveResponse {
+                    scheduled_owners,
+                    has_all_processes,
+                    ..ObserveResponse::default()
+                };
+                serde_json::to_value(from_response(response, owner)).expect("JSON")
+            });
+            assert_eq!(before != after, has_all_processes);
+        }
     }
 
     #[test]

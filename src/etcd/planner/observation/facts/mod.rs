@@ -139,8 +139,12 @@ pub struct HostFacts {
     /// The `jobs` that appear to take backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backup_jobs: Vec<String>,
-    /// Whether an `etcd_backup_schedule` backs the resource up from this host. Only observed with
-    /// `all_processes`.
+    /// The clusters and CAs that this host's schedules back up. Not stored, because a schedule is
+    /// created after them, and would make their next refresh differ.
+    #[serde(skip)]
+    pub scheduled_owners: Vec<String>,
+    /// Whether an `etcd_backup_schedule` backs the resource up from this host. Only set during a
+    /// takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_backup_schedule: bool,
     /// The `jobs` that back a CA up.
