@@ -144,6 +144,7 @@ mod soak {
                 .is_ok_and(|status| status.matches(r#""storageVersion":"3.5"#).count() == 3)
         })?;
         site.hosts()[2].kill()?;
+        until("the others have a leader", || etcdctl(&site, "get key").is_ok())?;
         on(&site, &[1, 2, 4])?;
         site.write("main.tf", &newer.replace("3.6.16", "3.5.35"))?;
         site.apply()?.expect_ok();
