@@ -100,7 +100,10 @@ impl World {
             let file = host.files.get(&names::configuration(key));
             let listens_at =
                 |address| file.is_some_and(|file| file.content.contains(&format!("//{address}:")));
-            votes && !self.is_isolated(key) && !host.former_addresses.iter().any(listens_at)
+            votes
+                && !host.has_stale_data()
+                && !self.is_isolated(key)
+                && !host.former_addresses.iter().any(listens_at)
         });
         // While data moves to other disks, the announced removal of a healthy member may be in
         // progress.
