@@ -4,7 +4,7 @@ use formats::name::NodeKey;
 use serde::{Deserialize, Serialize};
 
 use super::auth::Rules;
-use crate::model::world::{Effect, Recovery, World};
+use crate::model::world::{Effect, Host, Recovery, World};
 
 /// The size of the current keys.
 pub(crate) const LIVE_BYTES: i64 = 20_480;
@@ -62,8 +62,20 @@ impl World {
         self.used_bytes() + self.hosts[key].fragmented_bytes
     }
 
+    /// What a new member inherits. The leader sends it its whole file, including the free pages
+    /// (bbolt's `Tx.WriteTo`).
+    pub(super) fn leaders_fragmented_bytes(&self) -> i64 {
+        let leads =
+            |host: &&Host| host.data.is_some_and(|data| Some(data.member_id) == self.leader);
+        self.hosts.values().find(leads).map_or(0, |host| host.fragmented_bytes)
+    }
+
+    /// `None` unless the host runs a member of the current cluster. No other can raise its alarm.
     fn quota_bytes(&self, key: &NodeKey) -> Option<i64> {
-        let quota = self.process(key)?.options.get("quota-backend-bytes");
+        let process = self.process(key).filter(|process| {
+            self.is_in_current_cluster(key) && self.is_listed(process.member_id)
+        })?;
+        let quota = process.options.get("quota-backend-bytes");
         Some(quota.and_then(|quota| quota.parse().ok()).unwrap_or(DEFAULT_QUOTA_BYTES))
     }
 

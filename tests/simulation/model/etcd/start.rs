@@ -185,7 +185,7 @@ impl World {
                 "member {id:x} of {key} starts without the entries that it has confirmed"
             ));
         }
-        self.host(key).fragmented_bytes = 0;
+        self.host(key).fragmented_bytes = self.leaders_fragmented_bytes();
         self.host(key).data_paths = data_paths(options);
         self.host(key).data = Some(Data {
             cluster_id: self.cluster_id,

@@ -61,6 +61,10 @@ impl<'a> Draft<'a> {
         self.plan.steps.is_empty()
     }
 
+    pub(crate) fn steps(&self) -> &[Step] {
+        &self.plan.steps
+    }
+
     pub(crate) fn findings(&self) -> Rc<Findings<'a>> {
         Rc::clone(&self.findings)
     }

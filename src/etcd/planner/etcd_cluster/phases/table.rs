@@ -8,7 +8,7 @@ use crate::etcd_cluster::phases::{
         update_peer_urls,
     },
     migrate, operation, prepare_hosts,
-    recovery::{compact, disarm_alarm, repair_corruption, restore},
+    recovery::{compact, defragment_recovered, disarm_alarm, repair_corruption, restore},
     restarts::{prepare_upgrade, restart_on_request, rolling_restart},
     take_over,
     transitions::{
@@ -95,6 +95,7 @@ pub(crate) const PHASES: &[Phase] = &[
 
     // One voter at a time, while the others are a quorum: unhealthy members first, the leader last.
     Phase::Steps(When::Existing, rolling_restart::voters),
+    Phase::Steps(When::Existing, defragment_recovered::plan),
     Phase::Steps(When::Existing, disarm_alarm::plan),
     Phase::Steps(When::Existing, move_data::plan),
 

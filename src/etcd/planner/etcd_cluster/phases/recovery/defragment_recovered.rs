@@ -1,0 +1,98 @@
+//! Announces the defragmentations that become due once members are back.
+//!
+//! A stopped member reports no database size, and a new one receives a copy of the leader's file,
+//! including its free pages. Without an alarm, the others are not defragmented either while that
+//! would cost the quorum. An apply that first starts or joins the member then finds steps for which
+//! it has no consent.
+//!
+//! For example, the databases of nodes 1 and 2 are full, and node 3 is stopped. The plan starts
+//! node 3, and announces the defragmentation of all three. These steps follow one that ends its
+//! wave, so the apply takes them only if it then observes the need.
+
+use crate::etcd_cluster::{
+    findings::space::{Relief, defragment, relief},
+    phases::draft::Draft,
+    state::{cluster::ClusterState, safety::may_disrupt},
+    step::Step,
+};
+
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let needs_space = |key| matches!(relief(state, key), Some(Relief::Defragment | Relief::Disarm));
+    if state.recovering().is_empty() || !state.nodes().any(needs_space) {
+        return;
+    }
+    for key in state.nodes() {
+        let is_due = match state.member(key) {
+            Some(_) => relief(state, key) == Some(Relief::Defragment),
+            None => state.recovering().contains(key),
+        };
+        let is_planned = |step: &Step| matches!(step, Step::Defragment { node, .. } if node == key);
+        if is_due && !plan.steps().iter().any(is_planned) && may_disrupt(state, key).is_ok() {
+            plan.push(defragment(state.desired, key));
+            plan.push(Step::AwaitHealthy { nodes: vec![key.clone()] });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use formats::etcd::alarm::Alarm;
+
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, etcd_mut, id, key, lose, lose_data, observed, silence, stop},
+            phases::plan::plan,
+        },
+        observation::observed::Observed,
+    };
+
+    /// The nodes that the plan defragments once `fault` has hit node 3. The sizes are in MiB.
+    fn defragmented(sizes: [u64; 3], raiser: Option<&str>, fault: fn(&mut Observed)) -> String {
+        let mut facts = observed(&desired(3));
+        for (node, size) in ["1", "2", "3"].into_iter().zip(sizes) {
+            let etcd = etcd_mut(&mut facts, node);
+            etcd.alarms.extend(raiser.map(|node| (id(&key(node)), Alarm::NoSpace)));
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (size << 20, 100 << 20);
+        }
+        fault(&mut facts);
+        let plan = plan(&desired(3), &facts);
+        let is_defragmentation = |step: &&Step| matches!(step, Step::Defragment { .. });
+        assert_eq!(plan.wave().iter().find(is_defragmentation), None);
+        let steps = plan.steps.iter().filter(is_defragmentation);
+        let mut nodes: Vec<_> = steps.filter_map(Step::node).map(ToString::to_string).collect();
+        nodes.sort();
+        nodes.join(" ")
+    }
+
+    const RECOVERABLE: [fn(&mut Observed); 3] = [
+        |facts| stop(facts, "3"),
+        |facts| silence(facts, "3"),
+        |facts| lose_data(&desired(3), facts, "3"),
+    ];
+
+    #[test]
+    fn announces_all_members_with_or_without_an_alarm() {
+        for fault in RECOVERABLE {
+            assert_eq!(defragmented([2040; 3], Some("2"), fault), "1 2 3");
+            assert_eq!(defragmented([2040; 3], None, fault), "1 2 3");
+        }
+    }
+
+    #[test]
+    fn announces_a_stopped_member_that_has_raised_the_alarm() {
+        assert_eq!(defragmented([100, 100, 2040], Some("3"), |facts| stop(facts, "3")), "3");
+    }
+
+    #[test]
+    fn announces_nothing_if_the_databases_have_room() {
+        for fault in RECOVERABLE {
+            assert_eq!(defragmented([100; 3], None, fault), "");
+        }
+    }
+
+    #[test]
+    fn announces_nothing_while_a_host_is_unreachable() {
+        assert_eq!(defragmented([2040; 3], None, |facts| lose(facts, "3")), "");
+    }
+}
