@@ -266,6 +266,20 @@ impl Run {
         true
     }
 
+    /// Applies the previous configuration, and then repeats the edit. Returns false if there is no
+    /// edit to revert.
+    async fn apply_without_edit(&mut self) -> Result<bool, Finding> {
+        let edited = (self.world().desired.clone(), self.user.blueprint.clone());
+        if !self.revert() {
+            return Ok(false);
+        }
+        Box::pin(self.apply(None)).await?;
+        let (mut world, user) = self.parts();
+        (world.desired, user.blueprint) = edited;
+        user.has_reverted = false;
+        Ok(true)
+    }
+
     /// Does what an error suggests. Returns false if it suggests nothing that could help.
     async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
         let (configuration, address) =
@@ -307,6 +321,9 @@ impl Run {
             Box::pin(self.apply(None)).await?;
             self.user.replaced = replaced;
             return Ok(true);
+        }
+        if error.contains("by an apply without this change") {
+            return self.apply_without_edit().await;
         }
         let (mut world, user) = self.parts();
         if error.contains(CHOOSE_BACKUP) || error.contains(CHOOSE_HISTORY) {

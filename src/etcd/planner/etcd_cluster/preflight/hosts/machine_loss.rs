@@ -5,7 +5,9 @@ use model::Problems;
 
 use crate::{
     config::node::NODES,
-    etcd_cluster::state::{cluster::ClusterState, inputs::membership::Standing},
+    etcd_cluster::state::{
+        cluster::ClusterState, inputs::membership::Standing, status::why_not_healthy,
+    },
     name::NodeKey,
 };
 
@@ -34,10 +36,19 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
         return problems;
     };
     let count = state.desired.nodes.len();
+    let is_down = |key: &&NodeKey| !state.is_healthy(key) && !nodes.contains(&key.to_string());
+    let down: Vec<_> =
+        state.nodes().filter(is_down).map(|key| why_not_healthy(state, key)).collect();
+    let (losses, repair) = if down.is_empty() {
+        (String::new(), "")
+    } else {
+        let losses = format!(" Unhealthy members count as lost: {}.", down.join("; "));
+        (losses, "First repair the unhealthy members, by an apply without this change.\n")
+    };
     let detail = format!(
         "This run may replace or destroy the machines of nodes {}. That would happen before the \
-         provider can protect the cluster, which has {count} members and can lose {spare}. \
-         Nothing was changed.",
+         provider can protect the cluster, which has {count} members and can lose {spare}.\
+         {losses} Nothing was changed.",
         nodes.join(", ")
     );
     let hint = "Change the image or settings of one machine at a time, and apply without -target, \
@@ -52,6 +63,32 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
             format!("Cluster {} could lose its data in this run", state.desired.name),
             detail,
         )
-        .hint(hint);
+        .hint(format!("{repair}{hint}"));
     problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, observed, stop};
+
+    #[test]
+    fn names_the_member_that_has_used_up_the_fault_tolerance() {
+        let desired = desired(3);
+        let mut facts = observed(&desired);
+        let refusal = |facts: &_, nodes: &[&str]| {
+            let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
+            check(&ClusterState::new(&desired, facts), &nodes).0.pop()
+        };
+        assert_eq!(refusal(&facts, &["3"]), None);
+        let healthy = refusal(&facts, &["2", "3"]).expect("a refusal");
+        assert!(healthy.cause.ends_with("can lose 1. Nothing was changed."), "{healthy:?}");
+        assert!(healthy.hint.starts_with("Change the image"), "{healthy:?}");
+
+        stop(&mut facts, "2");
+        let degraded = refusal(&facts, &["3"]).expect("a refusal");
+        let losses = "1. Unhealthy members count as lost: node 2 (10.0.1.12) is not responding.";
+        assert!(degraded.cause.contains(losses), "{degraded:?}");
+        assert!(degraded.hint.starts_with("First repair"), "{degraded:?}");
+    }
 }
