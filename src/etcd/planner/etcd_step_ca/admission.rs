@@ -101,8 +101,8 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
     let trusted = host.certificates.get(&path).map_or("", |root| root.fingerprint.as_str());
     let own = host.ca.as_ref().map_or("", |ca| ca.root_fingerprint.as_str());
     // A new standby has no keys yet.
-    let own = desired.root_fingerprint.as_deref().unwrap_or(own);
-    // A surviving host trusts the root that the restore brings back.
+    let own = desired.expected_root().map_or(own, String::as_str);
+    // Without a pin, a surviving host is assumed to trust the root that the restore brings back.
     if owner.is_empty() || trusted == own || (own.is_empty() && desired.restore.is_some()) {
         return;
     }

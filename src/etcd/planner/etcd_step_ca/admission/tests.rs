@@ -74,6 +74,14 @@ fn refuses_a_name_under_which_others_trust_another_ca() {
     };
     let error = ["error name: etcd_cluster/k8s on 10.0.1.10 trusts another CA named main"];
     assert_eq!(check(|host| trusting(host, "f0f0")), error);
+    for (pin, is_refused) in [(None, false), (Some("f0f0"), false), (Some("a1a1"), true)] {
+        let (restore, pinned_root) = (Some("latest".to_owned()), pin.map(str::to_owned));
+        let desired = Desired { restore, pinned_root, root_fingerprint: None, ..read(&config()) };
+        let (mut surviving, mut problems) = (bare(), Problems::default());
+        trusting(&mut surviving, "f0f0");
+        admit(&desired, &observation_of(surviving), None, &mut problems);
+        assert_eq!(problems.has_errors(), is_refused, "{pin:?}");
+    }
     // A resumed creation already has its root.
     let desired = read(&config());
     let mut host = host(&desired);
