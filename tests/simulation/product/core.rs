@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use tests::random::Random;
 
 use super::{
-    blueprint::{Blueprint, CA, CA_HOST, CLUSTER, STANDBY_HOST, key},
+    blueprint::{Blueprint, CA, CA_HOST, CLIENT_HOST, CLUSTER, STANDBY_HOST, key},
     run::SETTLE,
     script::Feature,
 };
@@ -241,5 +241,38 @@ fn a_dead_host_blocks_only_what_would_cost_the_quorum() {
         workspace.apply().await.expect("a replacement");
         workspace.expect_no_change().await;
         assert_eq!(locked(&workspace.world).violation, None);
+    });
+}
+
+/// As if the same apply created the machine, at an address that the plan already knows.
+#[test]
+fn plan_and_apply_agree_if_a_new_host_boots_in_between() {
+    run(async |mut workspace| {
+        let features = [Feature::Standby, Feature::Client].into();
+        let blueprint = Blueprint {
+            features,
+            backs_up_ca: true,
+            forgets_unreachable: true,
+            ..Blueprint::default()
+        };
+        locked(&workspace.world).assign_new_host(&key(CLIENT_HOST));
+        workspace.configuration = blueprint.render(&locked(&workspace.world));
+        workspace.apply().await.expect("a creation");
+        for host in [CLIENT_HOST, "2", STANDBY_HOST, CA_HOST] {
+            {
+                let mut world = locked(&workspace.world);
+                world.assign_new_host(&key(host));
+                world.cause(Fault::PowerOff, &key(host));
+                workspace.configuration = blueprint.render(&world);
+            }
+            tokio::time::sleep(SETTLE).await;
+            let plan = workspace.cli.plan(&workspace.configuration, &workspace.state, &[]).await;
+            let plan = plan.expect("a plan");
+            locked(&workspace.world).heal();
+            let outcome = workspace.cli.apply(&plan, &mut workspace.state, None).await;
+            assert_eq!(outcome, Ok(()), "{host}");
+            tokio::time::sleep(SETTLE).await;
+            workspace.expect_no_change().await;
+        }
     });
 }

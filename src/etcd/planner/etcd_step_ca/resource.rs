@@ -14,7 +14,7 @@ use super::{
     plan::{announce_standby, plan},
     root::other_root,
     step::Step,
-    symptoms,
+    symptoms, takeover,
 };
 use crate::{
     config::node::Node,
@@ -129,15 +129,13 @@ impl OnHosts for Desired {
     }
 
     fn forecast(view: &View) -> Forecast {
-        let (mut steps, blocked) = plan(&view.desired, &view.observed);
+        let observed = assumed_facts(view);
+        let (mut steps, blocked) = plan(&view.desired, &observed);
         // The copies are planned only once their source has the keys.
         let from = &view.desired.active;
         if steps.contains(&Step::RestoreKeys { node: from.clone() }) {
-            let standbys = view
-                .desired
-                .nodes
-                .keys()
-                .filter(|key| *key != from && view.observed.host(key).is_some());
+            let standbys = view.desired.nodes.keys();
+            let standbys = standbys.filter(|key| *key != from && observed.host(key).is_some());
             steps.extend(
                 standbys.map(|key| Step::CopyKeys { node: key.clone(), from: from.clone() }),
             );
@@ -227,6 +225,22 @@ impl OnHosts for Desired {
             && plan(self, now) == plan(self, before)
             && self.drift(now) == self.drift(before)
     }
+}
+
+/// The facts that the forecast assumes for the nodes that the plan has tried to observe. A CA on a
+/// new host decides where the keys come from, so that host does not count as empty.
+fn assumed_facts(view: &View) -> Observed {
+    let (mut observed, assumed) = (view.observed.clone(), finding::with_new_hosts(view));
+    let has_ca = |host: &HostFacts| {
+        host.ca.as_ref().is_some_and(|ca| ca.present)
+            || takeover::unit_to_retire(&view.desired, host).is_some()
+    };
+    for (key, fact) in &mut observed.hosts {
+        if !fact.known().is_some_and(has_ca) {
+            fact.clone_from(&assumed.hosts[key]);
+        }
+    }
+    observed
 }
 
 /// The facts without the files and entries that the CA's clusters add to its host.

@@ -64,13 +64,16 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
     (steps, blocked)
 }
 
-/// The facts that a plan assumes: the host of a new node has not been refreshed, and counts as
-/// empty.
+/// The facts that a plan assumes: a new host counts as empty, unless it already has the resource.
+///
+/// Core repeats the plan during the apply, and rejects other steps. By then, the same apply may have
+/// created that host, or installed another resource on it.
 pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
     let mut observed = view.observed.clone();
     for key in view.before.iter().flat_map(|before| view.desired.joining(before)) {
-        let bare = || Fact::Known(HostFacts::default());
-        observed.hosts.entry(key).or_insert_with(bare);
+        if observed.host(&key).is_none_or(|host| host.owner.is_none()) {
+            observed.hosts.insert(key, Fact::Known(HostFacts::default()));
+        }
     }
     observed
 }
