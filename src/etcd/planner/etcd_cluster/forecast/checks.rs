@@ -9,6 +9,7 @@ use crate::{
     config::node::NODES,
     etcd_cluster::{
         change::Desired,
+        findings::space::relief,
         forecast::stages::{StageWalks, Walk},
         plan::Plan,
         spec::config::Config,
@@ -120,6 +121,10 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
     }
     let needs_role = |step: &Step| match step {
         Step::PromoteLearner { node, .. } => !matches!(state.standing(node), Standing::Voter(_)),
+        // One that becomes due only after a repair must not block that repair.
+        Step::Defragment { node, .. } => {
+            view.desired.change.operation.is_some() || relief(state, node).is_some()
+        }
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }
         | Step::RetireMember { .. }
@@ -127,7 +132,6 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
         | Step::UpdateMember { .. }
         | Step::KeepSnapshot { .. }
         | Step::ChangeFormat { .. }
-        | Step::Defragment { .. }
         | Step::Compact { .. }
         | Step::Disarm { .. }
         | Step::DisarmCorrupt { .. } => true,

@@ -98,6 +98,8 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Existing, defragment_recovered::plan),
     Phase::Steps(When::Existing, disarm_alarm::plan),
     Phase::Steps(When::Existing, move_data::plan),
+    // Again, for a stopped member that has moved instead of starting.
+    Phase::Steps(When::Existing, defragment_recovered::plan),
 
     // Last, because it ends the chance to roll a migration back.
     Phase::Steps(When::Existing, migrate::remove_old_members),

@@ -205,6 +205,22 @@ fn a_missing_role_fails_only_plans_that_need_it() {
 }
 
 #[test]
+fn a_missing_role_does_not_keep_a_member_stopped_for_a_later_defragmentation() {
+    let fragment = |observed: &mut Observed| {
+        for etcd in observed.answers_mut() {
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 100 << 20);
+        }
+        deny(observed);
+    };
+    let refuses = |view| reported(&view).contains(&format!("error: {NEEDS_ROLE}"));
+    assert!(refuses(view(&desired(3), desired(3), fragment)));
+    assert!(!refuses(view(&desired(3), desired(3), |observed| {
+        fragment(observed);
+        stop(observed, "3");
+    })));
+}
+
+#[test]
 fn a_missing_role_prevents_neither_a_destroy_nor_the_return_of_quorum() {
     let cluster = desired(3);
     let mut wiped = view(&cluster, cluster.clone(), |observed| {

@@ -9,25 +9,41 @@
 //! node 3, and announces the defragmentation of all three. These steps follow one that ends its
 //! wave, so the apply takes them only if it then observes the need.
 
-use crate::etcd_cluster::{
-    findings::space::{Relief, defragment, relief},
-    phases::draft::Draft,
-    state::{cluster::ClusterState, safety::may_disrupt},
-    step::Step,
+use crate::{
+    etcd_cluster::{
+        findings::{
+            Remedy,
+            space::{Relief, defragment, relief},
+        },
+        phases::draft::Draft,
+        state::{cluster::ClusterState, safety::may_disrupt},
+        step::Step,
+    },
+    name::NodeKey,
 };
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let needs_space = |key| matches!(relief(state, key), Some(Relief::Defragment | Relief::Disarm));
-    if state.recovering().is_empty() || !state.nodes().any(needs_space) {
+    if state.recovering().is_empty() {
         return;
     }
+    let planned = |select: fn(&Step) -> bool| -> Vec<NodeKey> {
+        plan.steps().iter().filter(|step| select(step)).filter_map(Step::node).cloned().collect()
+    };
+    let joining = planned(|step| matches!(step, Step::PromoteLearner { .. }));
+    let defragmented = planned(|step| matches!(step, Step::Defragment { .. }));
+    let staying = state.nodes().filter(|key| !plan.findings().has(key, Remedy::Rejoin));
+    let reliefs: Vec<Relief> = staying.filter_map(|key| relief(state, key)).collect();
+    let is_fragmented = reliefs.contains(&Relief::Defragment);
+    let is_due = |key| match state.member(key) {
+        _ if joining.contains(key) => is_fragmented,
+        Some(_) => relief(state, key) == Some(Relief::Defragment),
+        // If the others have room, this member may be the reason for the alarm.
+        None => {
+            state.recovering().contains(key) && (is_fragmented || reliefs.contains(&Relief::Disarm))
+        }
+    };
     for key in state.nodes() {
-        let is_due = match state.member(key) {
-            Some(_) => relief(state, key) == Some(Relief::Defragment),
-            None => state.recovering().contains(key),
-        };
-        let is_planned = |step: &Step| matches!(step, Step::Defragment { node, .. } if node == key);
-        if is_due && !plan.steps().iter().any(is_planned) && may_disrupt(state, key).is_ok() {
+        if is_due(key) && !defragmented.contains(key) && may_disrupt(state, key).is_ok() {
             plan.push(defragment(state.desired, key));
             plan.push(Step::AwaitHealthy { nodes: vec![key.clone()] });
         }
@@ -82,6 +98,25 @@ mod tests {
     #[test]
     fn announces_a_stopped_member_that_has_raised_the_alarm() {
         assert_eq!(defragmented([100, 100, 2040], Some("3"), |facts| stop(facts, "3")), "3");
+    }
+
+    #[test]
+    fn a_new_member_is_judged_by_the_file_that_it_receives() {
+        let wipe = |facts: &mut _| lose_data(&desired(3), facts, "3");
+        assert_eq!(defragmented([100, 100, 2040], Some("3"), wipe), "");
+    }
+
+    #[test]
+    fn announces_all_members_if_a_stopped_one_moves_its_data() {
+        let mut facts = observed(&desired(3));
+        for node in ["1", "2"] {
+            let etcd = etcd_mut(&mut facts, node);
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 100 << 20);
+        }
+        stop(&mut facts, "3");
+        let moved = desired(3).with(|next| next.disks.data = "/srv/data".to_owned());
+        let steps = plan(&moved, &facts).steps;
+        assert_eq!(steps.iter().filter(|step| matches!(step, Step::Defragment { .. })).count(), 3);
     }
 
     #[test]
