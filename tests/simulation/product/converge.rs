@@ -322,7 +322,7 @@ impl Run {
             self.user.replaced = replaced;
             return Ok(true);
         }
-        if error.contains("by an apply without this change") {
+        if error.contains("First apply without this change") {
             return self.apply_without_edit().await;
         }
         let (mut world, user) = self.parts();

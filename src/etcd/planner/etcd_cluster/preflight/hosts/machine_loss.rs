@@ -43,7 +43,7 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
         (String::new(), "")
     } else {
         let losses = format!(" Unhealthy members count as lost: {}.", down.join("; "));
-        (losses, "First repair the unhealthy members, by an apply without this change.\n")
+        (losses, "First apply without this change to repair them, and replace any lost host.\n")
     };
     let detail = format!(
         "This run may replace or destroy the machines of nodes {}. That would happen before the \
@@ -89,6 +89,6 @@ mod tests {
         let degraded = refusal(&facts, &["3"]).expect("a refusal");
         let losses = "1. Unhealthy members count as lost: node 2 (10.0.1.12) is not responding.";
         assert!(degraded.cause.contains(losses), "{degraded:?}");
-        assert!(degraded.hint.starts_with("First repair"), "{degraded:?}");
+        assert!(degraded.hint.starts_with("First apply without"), "{degraded:?}");
     }
 }
