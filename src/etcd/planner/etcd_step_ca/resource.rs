@@ -130,7 +130,9 @@ impl OnHosts for Desired {
 
     fn forecast(view: &View) -> Forecast {
         let observed = assumed_facts(view);
-        let (mut steps, blocked) = plan(&view.desired, &observed);
+        let (mut steps, _) = plan(&view.desired, &observed);
+        // Keys that could not be observed are not missing.
+        let (_, blocked) = plan(&view.desired, &view.observed);
         // The copies are planned only once their source has the keys.
         let from = &view.desired.active;
         if steps.contains(&Step::RestoreKeys { node: from.clone() }) {
@@ -271,6 +273,17 @@ mod tests {
         let desired = read(&config());
         assert_eq!(desired.drift(&observation_of(host(&desired))), Vec::<String>::new());
         assert_eq!(desired.drift(&lost()), Vec::<String>::new());
+    }
+
+    #[test]
+    fn an_unreachable_new_host_is_not_reported_to_lack_the_keys() {
+        let before = read(&config());
+        let mut moved = before.clone();
+        let node = moved.nodes.get_mut(&before.active).expect("the active node");
+        (node.host, node.address) = ("10.0.2.10".to_owned(), [10, 0, 2, 10].into());
+        let view = View { before: Some(before), ..View::of(moved, lost()) };
+        let blocked = Desired::forecast(&view).blocked.concat();
+        assert!(blocked.starts_with("node 1 (10.0.2.10) is unreachable"), "{blocked}");
     }
 
     #[test]

@@ -66,8 +66,8 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
 
 /// The facts that a plan assumes: a new host counts as empty, unless it already has the resource.
 ///
-/// Core repeats the plan during the apply, and rejects other steps. By then, the same apply may have
-/// created that host, or installed another resource on it.
+/// Core repeats the plan during the apply, and rejects other steps. By then, the same apply may
+/// have created that host, or installed another resource on it.
 pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
     let mut observed = view.observed.clone();
     for key in view.before.iter().flat_map(|before| view.desired.joining(before)) {
