@@ -36,8 +36,11 @@ const WRITE: &str = r#"curl --fail --silent --rate 20/s --output /dev/null \
 --cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY --write-out '%{time_total}\n' \
 --data '{"key":"YQ=="}' "$ETCDCTL_ENDPOINTS/v3/kv/put?[0-200]" > /root/writes
 tail -n 200 /root/writes"#;
+/// Deletes the data that a restore has moved aside, to make room for the next one.
+const DISCARD_OLD_DATA: &str = "rm -r /var/lib/etcd/deleted/*";
 
-/// Runs the benchmark on dedicated hosts. Only the backup is repeated, on the same database.
+/// Runs the benchmark on dedicated hosts. The encrypted backup and the restore are repeated, on the
+/// same database.
 pub(super) fn measure(
     runs: usize,
     home: &Home,
@@ -108,7 +111,8 @@ pub(super) fn measure(
         figures.add((what, "ms", beside), Goal::None, Some((baseline, alone)));
     }
 
-    let manual = restore::recover(home, hosts, &bucket, &key[0])?;
+    let manual = (0..runs).map(|_| restore::recover(home, hosts, &bucket, &key[0]));
+    let manual = manual.collect::<Result<Vec<f64>, Error>>()?;
     cluster.apply("a schedule with compression", &["-var=compression=zstd"])?;
     discard(&bucket)?;
     disk::settle();
@@ -118,16 +122,20 @@ pub(super) fn measure(
     let what = "Resident memory of the helper in that backup with zstd";
     figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
 
-    disk::settle();
-    let what = "Restore of that backup in place";
-    let restore = || memory::watched(&helper, || cluster.apply(what, &["-var=restore=in place"]));
-    let ((seconds, peak), outage) = restore::outage(host, &bucket, restore);
-    let baseline = ("curl, age, etcdutl and etcd on the 3 hosts at once", manual);
-    figures.seconds(what, Goal::None, seconds?, Some(baseline));
-    let baseline = ("starting the members in turn", restore::start(hosts, &bucket)?);
-    figures.seconds("Outage in that restore", Goal::Ratio(1.5), outage, Some(baseline));
-    let what = "Resident memory of a helper in that restore";
-    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
+    for (run, manual) in manual.into_iter().enumerate() {
+        disk::settle();
+        let what = "Restore of that backup in place";
+        let trigger = format!("-var=restore=in place {run}");
+        let restore = || memory::watched(&helper, || cluster.apply(what, &[&trigger]));
+        let ((seconds, peak), outage) = restore::outage(host, &bucket, restore);
+        let baseline = ("curl, age, etcdutl and etcd on the 3 hosts at once", manual);
+        figures.seconds(what, Goal::None, seconds?, Some(baseline));
+        let baseline = ("starting the members in turn", restore::start(hosts, &bucket)?);
+        figures.seconds("Outage in that restore", Goal::Ratio(1.5), outage, Some(baseline));
+        let what = "Resident memory of a helper in that restore";
+        figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
+        restore::on_all(hosts, &bucket, |_| DISCARD_OLD_DATA.to_owned())?;
+    }
     Ok(lab.down()?)
 }
 

@@ -22,8 +22,8 @@ etcdutl snapshot restore /root/plain.db $member --bump-revision=1000000000 --mar
                        /dev/null
 rm /root/plain.db
 export ETCDCTL_ENDPOINTS=http://127.0.0.1:3379; unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
-systemd-run --unit=baseline --quiet $(command -v etcd) $member --listen-peer-urls=$PEER \
-                       --listen-client-urls=$ETCDCTL_ENDPOINTS \
+systemd-run --unit=baseline --collect --quiet $(command -v etcd) $member \
+                       --listen-peer-urls=$PEER --listen-client-urls=$ETCDCTL_ENDPOINTS \
                        --advertise-client-urls=$ETCDCTL_ENDPOINTS --heartbeat-interval=250 \
                        --election-timeout=5000 --quota-backend-bytes=4294967296
 for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached > /dev/null 2>&1 \
