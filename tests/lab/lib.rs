@@ -21,6 +21,7 @@ pub mod demo;
 pub mod home;
 pub mod install;
 pub mod loopback;
+mod mutex;
 pub mod peers;
 pub mod platform;
 pub mod prerequisite;

@@ -14,9 +14,11 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, Once, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, Mutex, Once, OnceLock, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use crate::mutex::lock_ignoring_poison;
 
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -37,19 +39,19 @@ pub(crate) struct Activity(Arc<Mutex<String>>);
 impl Activity {
     pub(crate) fn start(text: &str) -> Self {
         let activity = Self::unlisted(text);
-        lock(&ACTIVITIES).push(Arc::downgrade(&activity.0));
+        lock_ignoring_poison(&ACTIVITIES).push(Arc::downgrade(&activity.0));
         activity
     }
 
     /// One that says how much is left, and therefore comes first.
     pub(crate) fn start_first(text: &str) -> Self {
         let activity = Self::unlisted(text);
-        lock(&ACTIVITIES).insert(0, Arc::downgrade(&activity.0));
+        lock_ignoring_poison(&ACTIVITIES).insert(0, Arc::downgrade(&activity.0));
         activity
     }
 
     pub(crate) fn set(&self, text: String) {
-        *lock(&self.0) = text;
+        *lock_ignoring_poison(&self.0) = text;
     }
 
     fn unlisted(text: &str) -> Self {
@@ -61,8 +63,8 @@ impl Activity {
 
 impl Drop for Activity {
     fn drop(&mut self) {
-        let mut is_drawn = lock(&IS_DRAWN);
-        lock(&ACTIVITIES).retain(|other| other.as_ptr() != Arc::as_ptr(&self.0));
+        let mut is_drawn = lock_ignoring_poison(&IS_DRAWN);
+        lock_ignoring_poison(&ACTIVITIES).retain(|other| other.as_ptr() != Arc::as_ptr(&self.0));
         erase(&mut is_drawn);
     }
 }
@@ -99,7 +101,7 @@ pub fn show(text: &str) {
     if let Some(mut file) = LOG_FILE.get() {
         let _ = writeln!(file, "{text}");
     }
-    let mut is_drawn = lock(&IS_DRAWN);
+    let mut is_drawn = lock_ignoring_poison(&IS_DRAWN);
     erase(&mut is_drawn);
     eprintln!("{text}");
 }
@@ -108,7 +110,7 @@ fn report() {
     let is_terminal = io::stderr().is_terminal();
     loop {
         thread::sleep(if is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL });
-        let mut is_drawn = lock(&IS_DRAWN);
+        let mut is_drawn = lock_ignoring_poison(&IS_DRAWN);
         let Some(line) = status() else { continue };
         if is_terminal {
             eprint!("\r{line:WIDTH$.WIDTH$}\r");
@@ -120,9 +122,9 @@ fn report() {
 }
 
 fn status() -> Option<String> {
-    let activities = lock(&ACTIVITIES);
+    let activities = lock_ignoring_poison(&ACTIVITIES);
     let texts = activities.iter().filter_map(Weak::upgrade);
-    let texts: Vec<String> = texts.map(|text| lock(&text).clone()).collect();
+    let texts: Vec<String> = texts.map(|text| lock_ignoring_poison(&text).clone()).collect();
     (!texts.is_empty()).then(|| timed(&texts.join("; ")))
 }
 
@@ -134,10 +136,6 @@ fn erase(is_drawn: &mut bool) {
 
 fn timed(text: &str) -> String {
     format!("[{:6.1} s] {text}", START.elapsed().as_secs_f64())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

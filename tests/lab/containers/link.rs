@@ -9,11 +9,12 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::containers::host::Host;
+use crate::mutex::lock_ignoring_poison;
 
 const PIECE_BYTES: usize = 16 << 10;
 /// Pieces in flight per connection and direction: more than the bandwidth-delay product of
@@ -133,7 +134,7 @@ impl Link {
 
     fn reserve_uplink(&self, bytes: u32) -> Instant {
         self.sent_bytes.fetch_add(bytes.into(), Ordering::Relaxed);
-        let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut free_at = lock_ignoring_poison(&self.free_at);
         *free_at = Instant::now().max(*free_at) + self.sending_time(bytes);
         *free_at
     }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::command;
 use crate::containers::lab;
 use crate::home::{self, Home};
+use crate::mutex::lock_ignoring_poison;
 use crate::peers::program::{self, Program};
 use crate::peers::provider::{self, Provider};
 use crate::prerequisite;
@@ -212,7 +213,7 @@ impl Run<'_> {
     }
 
     fn built(&self) -> Result<&Build, Error> {
-        let _building = self.building.lock().unwrap_or_else(PoisonError::into_inner);
+        let _building = lock_ignoring_poison(&self.building);
         if let Some(built) = self.built.get() {
             return Ok(built);
         }

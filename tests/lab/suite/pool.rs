@@ -4,7 +4,7 @@
 use std::fs;
 use std::num::NonZero;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,7 @@ use super::{
     Error, Finished, OUT_OF_TIME, Prepare, Selection, Tally, Test, Verdict, output, record, start,
 };
 use crate::command;
+use crate::mutex::lock_ignoring_poison;
 use crate::progress;
 use crate::runner::preflight::is_ci;
 use crate::tier::Installer;
@@ -46,9 +47,9 @@ impl Pool<'_> {
                             .map_err(Error::Need)
                             .and_then(|()| self.attempt(test, is_single));
                         if result.as_ref().is_err_and(|error| !matches!(error, Error::Need(_))) {
-                            lock(&queue).clear();
+                            lock_ignoring_poison(&queue).clear();
                         }
-                        lock(&attempts).push((test, result));
+                        lock_ignoring_poison(&attempts).push((test, result));
                         if let Some(tally) = &tally {
                             tally.add(1);
                         }
@@ -56,11 +57,13 @@ impl Pool<'_> {
                 });
             }
         });
-        let mut results: Vec<_> =
-            lock(&queue).iter().map(|test| Finished::not_run(test.name(), OUT_OF_TIME)).collect();
+        let mut results: Vec<_> = lock_ignoring_poison(&queue)
+            .iter()
+            .map(|test| Finished::not_run(test.name(), OUT_OF_TIME))
+            .collect();
         // Once the run has failed, further retries would only delay the report.
         let mut has_failed = false;
-        for (test, result) in lock(&attempts).drain(..) {
+        for (test, result) in lock_ignoring_poison(&attempts).drain(..) {
             let (mut finished, may_retry) = match result {
                 Err(Error::Need(reason)) => {
                     progress::log(&format!("FAILED {}: {reason}", test.name()));
@@ -101,7 +104,7 @@ impl Pool<'_> {
         queue: &Mutex<Vec<&'a Test<'b>>>,
     ) -> Option<(&'a Test<'b>, Result<(), String>)> {
         while !self.selection.is_out_of_time() {
-            let mut tests = lock(queue);
+            let mut tests = lock_ignoring_poison(queue);
             tests.first()?;
             let installed =
                 |test: &Test<'_>| self.installer.result(self.selection.table.needs(&test.name()));
@@ -168,8 +171,4 @@ impl Pool<'_> {
         record(std::slice::from_ref(&finished), self.selection)?;
         Ok((finished, booted_hosts && status.is_some()))
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

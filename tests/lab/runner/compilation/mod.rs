@@ -1,5 +1,7 @@
 //! Runs one build of cargo, reports its progress, and reads what it has produced.
 
+mod count;
+
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::io::{self, BufRead as _, BufReader};
@@ -8,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use serde::Deserialize;
 
-use crate::command::{self, command};
+use self::count::CrateCount;
 use crate::progress::{self, Activity};
 
 /// The options with which a build prints what [`compile`] reads, and no progress of its own.
@@ -58,6 +60,7 @@ pub(super) struct Artifact {
     pub(super) target: CargoTarget,
     profile: Profile,
     executable: Option<PathBuf>,
+    filenames: Vec<PathBuf>,
     /// Whether an earlier build has compiled it.
     fresh: bool,
 }
@@ -104,17 +107,6 @@ impl Artifact {
     }
 }
 
-/// The relevant part of the output of `--unit-graph`.
-#[derive(Deserialize)]
-struct Graph {
-    units: Vec<Unit>,
-}
-
-#[derive(Deserialize)]
-struct Unit {
-    target: CargoTarget,
-}
-
 pub(super) fn test_programs(built: Vec<Artifact>) -> Vec<TestProgram> {
     let tests = built.into_iter().filter(|artifact| artifact.profile.test);
     tests.filter_map(Artifact::tests).collect()
@@ -136,25 +128,15 @@ pub(super) fn compile(
     let mut child = cargo.spawn().map_err(failed)?;
     let messages = BufReader::new(child.stdout.take().expect("the output is piped"));
     let mut built = Vec::new();
-    let mut compiled = 0;
-    let mut total = None;
+    let mut count = CrateCount::of(&cargo);
     for line in messages.lines().map_while(Result::ok) {
         if let Ok(Message { message }) = serde_json::from_str(&line) {
             if diagnostics.insert(message.rendered.clone()) {
                 progress::show(&message.rendered);
             }
         } else if let Ok(artifact) = serde_json::from_str::<Artifact>(&line) {
-            compiled += usize::from(!artifact.target.is_build_script());
-            // A build with nothing to do should not wait for the count.
-            if !artifact.fresh {
-                total.get_or_insert_with(|| count_crates(&cargo));
-            }
-            activity.set(match total.flatten() {
-                Some(total) => {
-                    format!("compiled {compiled} of about {} crates", total.max(compiled))
-                }
-                None => format!("compiled {compiled} crates"),
-            });
+            count.add(&artifact);
+            activity.set(count.to_string());
             built.push(artifact);
         }
     }
@@ -162,27 +144,6 @@ pub(super) fn compile(
         return Err(Error::Compile { what: what.to_owned() });
     }
     Ok(built)
-}
-
-/// The number of crates of a build. One binary is only a step towards the provider, so all
-/// binaries count.
-fn count_crates(build: &Command) -> Option<usize> {
-    let mut cargo = command(&[build.get_program()]);
-    let mut arguments = build.get_args();
-    while let Some(argument) = arguments.next() {
-        if argument == "--bin" {
-            arguments.next();
-            cargo.arg("--bins");
-        } else {
-            cargo.arg(argument);
-        }
-    }
-    command::copy_environment(build, &mut cargo);
-    // Cargo prints the graph only with this variable. `rust-toolchain.toml` pins the format.
-    cargo.args(["--unit-graph", "-Zunstable-options"]).env("RUSTC_BOOTSTRAP", "1");
-    let text = command::output(cargo.current_dir(build.get_current_dir()?)).ok()?;
-    let graph: Graph = serde_json::from_str(&text).ok()?;
-    Some(graph.units.iter().filter(|unit| !unit.target.is_build_script()).count())
 }
 
 pub(super) fn program(binary: &'static str, built: &[Artifact]) -> Result<PathBuf, Error> {
