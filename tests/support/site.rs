@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use lab::{Home, Host, HostSpec, Lab, Release, Spec};
+use lab::{Home, Host, HostSpec, Lab, Release, Spec, peers::archive};
 use serde_json::{Value as Json, json};
 
 use crate::{Run, Workdir, cluster::Member};
@@ -37,9 +37,15 @@ impl DerefMut for Site {
 impl Site {
     /// Boots hosts and creates an empty working directory.
     pub fn new(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
-        let home = Home::open()?;
-        let archives = lab::peers::archive::ensure(&home)?;
-        let workdir = Workdir::new(home)?;
+        Self::with_mirror(name, hosts, archive::ensure(&Home::open()?)?)
+    }
+
+    fn with_mirror(
+        name: &str,
+        hosts: Vec<HostSpec>,
+        archives: PathBuf,
+    ) -> Result<Self, Box<dyn Error>> {
+        let workdir = Workdir::new(Home::open()?)?;
         let name = format!("{name}-{}", std::process::id());
         let lab = Lab::up(&workdir.home, &Spec::ephemeral(&name, hosts))?;
         Ok(Self { lab, archives, workdir })
@@ -112,11 +118,21 @@ impl Site {
 
     /// Hosts with the quickstart's configuration, which was not applied yet.
     pub fn prepared(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
-        let site = Self::new(name, hosts)?;
-        site.example("quickstart")?;
-        site.set(&site.quickstart())?;
-        site.init()?;
-        Ok(site)
+        Self::new(name, hosts)?.with_quickstart()
+    }
+
+    /// Like [`Self::prepared`], but the mirror may have only the default versions. The first tier
+    /// installs no others.
+    pub fn with_default_versions(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
+        let archives = archive::ensure_defaults(&Home::open()?)?;
+        Self::with_mirror(name, hosts, archives)?.with_quickstart()
+    }
+
+    fn with_quickstart(self) -> Result<Self, Box<dyn Error>> {
+        self.example("quickstart")?;
+        self.set(&self.quickstart())?;
+        self.init()?;
+        Ok(self)
     }
 
     /// Three hosts on which the quickstart runs.

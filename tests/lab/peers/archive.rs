@@ -60,8 +60,6 @@ pub fn sha256sums(home: &Home) -> Option<PathBuf> {
 
 /// Binaries installed on hosts.
 const RELEASED: [&str; 3] = ["etcd", "step-ca", "step"];
-/// The etcd minor version of a configuration that sets no version.
-const DEFAULT_LINE: &str = "3.5.";
 
 /// Whether hosts install this binary from an archive.
 pub(crate) fn is_released(program: &Program) -> bool {
@@ -104,9 +102,7 @@ pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<Pat
 fn defaults() -> Result<Vec<Program>, program::Error> {
     let mut programs = Vec::new();
     for name in RELEASED {
-        let mut versions = Program::named(name)?;
-        versions.retain(|program| name != "etcd" || program.version.starts_with(DEFAULT_LINE));
-        programs.extend(versions.pop());
+        programs.extend(Program::for_need(name)?);
     }
     Ok(programs)
 }

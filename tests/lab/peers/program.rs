@@ -23,6 +23,11 @@ use crate::repository;
 use crate::rootless;
 use crate::suite::note;
 
+/// The etcd version of a configuration that sets none.
+const DEFAULT_ETCD: &str = "3.5.35";
+/// The need of a test for the other versions of etcd, which the first tier does not install.
+const OTHER_ETCD_VERSIONS: &str = "etcd-versions";
+
 /// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -98,6 +103,21 @@ impl Program {
         Ok(programs)
     }
 
+    /// The modules that a need in `tests/tiers.tsv` stands for. None if it is no program.
+    pub(crate) fn for_need(need: &str) -> Result<Vec<Self>, Error> {
+        let mut programs = Self::all()?;
+        programs.retain(|program| program.need() == need);
+        Ok(programs)
+    }
+
+    fn need(&self) -> &str {
+        if self.name == "etcd" && self.version != DEFAULT_ETCD {
+            OTHER_ETCD_VERSIONS
+        } else {
+            &self.name
+        }
+    }
+
     /// The newest version of the module `name`.
     pub fn newest(name: &str) -> Result<Self, Error> {
         let newest = Self::named(name)?.pop();
@@ -124,7 +144,7 @@ impl Program {
     /// The directory of the binaries of exactly this version, which are installed first if
     /// necessary.
     pub fn ensure(&self, home: &Home) -> Result<PathBuf, Error> {
-        note::needs(&self.name);
+        note::needs(self.need());
         let directory = self.directory(home)?;
         if let Err(missing) = self.download(home)? {
             self.build_all(home, &directory, missing)?;
@@ -137,7 +157,7 @@ impl Program {
         let Some(package) = self.beside("conda-forge")? else {
             return self.ensure(home);
         };
-        note::needs(&self.name);
+        note::needs(self.need());
         let (package, exact) = (package.trim(), self.directory(home)?);
         let substitute = conda_forge_directory(home, package);
         if let Some(installed) = [&exact, &substitute].into_iter().find(|path| path.is_dir()) {
@@ -357,6 +377,18 @@ mod tests {
         let text = "module m\n\ntool (\n\ta/etcdctl/v3\n\ta/server/v3\n)\n\ntool b/cmd/step-ca\n\n\
                     require (\n\tx v1\n)\n";
         assert_eq!(tools(text), ["a/etcdctl/v3", "a/server/v3", "b/cmd/step-ca"]);
+    }
+
+    #[test]
+    fn only_the_default_version_of_etcd_is_installed_for_the_need_etcd() {
+        let versions = |need| -> Vec<String> {
+            let programs = Program::for_need(need).expect("the modules");
+            programs.into_iter().map(|program| program.version).collect()
+        };
+        assert_eq!(versions("etcd"), [DEFAULT_ETCD]);
+        let all = Program::named("etcd").expect("the modules");
+        assert_eq!(versions(OTHER_ETCD_VERSIONS).len(), all.len() - 1);
+        assert!(versions("sshd").is_empty());
     }
 
     #[test]

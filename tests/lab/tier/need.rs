@@ -24,7 +24,7 @@ enum Need<'a> {
     Workstation,
     /// The privileges that hosts need, for a test that boots none.
     Root,
-    /// Every version of an upstream binary.
+    /// Versions of an upstream binary.
     Programs(Vec<Program>),
     /// A binary from a system package.
     Tool(&'a str),
@@ -32,9 +32,9 @@ enum Need<'a> {
 
 impl<'a> Need<'a> {
     fn named(name: &'a str) -> Self {
-        match (name.parse(), Program::named(name)) {
+        match (name.parse(), Program::for_need(name)) {
             (Ok(release), _) => Self::Hosts(release),
-            (_, Ok(programs)) => Self::Programs(programs),
+            (_, Ok(programs)) if !programs.is_empty() => Self::Programs(programs),
             _ if name == WORKSTATION => Self::Workstation,
             _ if name == "root" => Self::Root,
             _ => Self::Tool(name),
