@@ -1,9 +1,9 @@
 //! The examples set the version of every cluster, and what a newcomer copies first sets the latest
-//! one.
+//! one. The lab installs the default version for the scenarios that set none.
 
 use std::{fs, path::Path};
 
-use planner::release::version::latest_version;
+use planner::release::version::{default_version, latest_version};
 
 use crate::root;
 
@@ -40,4 +40,9 @@ fn the_first_examples_set_the_latest_version() {
         let latest = Some(latest_version().to_string());
         assert_eq!(versions(&root().join(path)), [latest], "{path}");
     }
+}
+
+#[test]
+fn the_lab_has_the_default_version_of_the_provider() {
+    assert_eq!(lab::peers::program::DEFAULT_ETCD, default_version().to_string());
 }

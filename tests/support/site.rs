@@ -37,10 +37,10 @@ impl DerefMut for Site {
 impl Site {
     /// Boots hosts and creates an empty working directory.
     pub fn new(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
-        Self::with_mirror(name, hosts, archive::ensure(&Home::open()?)?)
+        Self::from_mirror(name, hosts, archive::ensure(&Home::open()?)?)
     }
 
-    fn with_mirror(
+    fn from_mirror(
         name: &str,
         hosts: Vec<HostSpec>,
         archives: PathBuf,
@@ -123,9 +123,12 @@ impl Site {
 
     /// Like [`Self::prepared`], but the mirror may have only the default versions. The first tier
     /// installs no others.
-    pub fn with_default_versions(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
+    pub fn prepared_with_default_versions(
+        name: &str,
+        hosts: Vec<HostSpec>,
+    ) -> Result<Self, Box<dyn Error>> {
         let archives = archive::ensure_defaults(&Home::open()?)?;
-        Self::with_mirror(name, hosts, archives)?.with_quickstart()
+        Self::from_mirror(name, hosts, archives)?.with_quickstart()
     }
 
     fn with_quickstart(self) -> Result<Self, Box<dyn Error>> {

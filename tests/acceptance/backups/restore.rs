@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 4];
-    let site = Site::with_default_versions("restore", hosts)?.with_helper()?;
+    let site = Site::prepared_with_default_versions("restore", hosts)?.with_helper()?;
     on(&site, &[1, 2, 3])?;
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;

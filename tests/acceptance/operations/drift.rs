@@ -198,7 +198,7 @@ fn unframed(line: &str) -> &str {
 #[test]
 fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 3];
-    let site = Site::with_default_versions("rolling", hosts)?.with_helper()?;
+    let site = Site::prepared_with_default_versions("rolling", hosts)?.with_helper()?;
     site.apply()?.expect_ok();
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
     let plan = site.plan()?;

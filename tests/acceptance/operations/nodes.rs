@@ -42,7 +42,7 @@ pub(crate) fn registered_hosts(site: &Site) -> Result<Vec<usize>, Box<dyn Error>
 #[test]
 fn members_are_replaced_removed_and_added() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 4];
-    let site = Site::with_default_versions("nodes", hosts)?.with_helper()?;
+    let site = Site::prepared_with_default_versions("nodes", hosts)?.with_helper()?;
     on(&site, &[1, 2, 3])?;
     site.apply()?.expect_ok();
     let first = [site.member(1)];

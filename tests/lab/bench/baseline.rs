@@ -10,18 +10,16 @@ use crate::command::{self, command};
 use crate::containers::{host::Host, lab::Lab};
 use crate::home::{self, Home};
 use crate::peers::prebuilt::archive_name;
-use crate::peers::program::Program;
+use crate::peers::program::{DEFAULT_ETCD, Program};
 use crate::peers::provider::{Cli, Provider};
 
 /// Time for etcd alone to become healthy; it takes about 2 s.
 const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The line of etcd that users get by default.
-const ETCD: &str = "3.5.35";
 
 fn etcd() -> Result<Program, Error> {
     let mut programs = Program::named("etcd")?;
-    let index = programs.iter().position(|program| program.version == ETCD);
+    let index = programs.iter().position(|program| program.version == DEFAULT_ETCD);
     Ok(programs.swap_remove(index.unwrap_or_default()))
 }
 

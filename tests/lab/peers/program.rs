@@ -24,7 +24,7 @@ use crate::rootless;
 use crate::suite::note;
 
 /// The etcd version of a configuration that sets none.
-const DEFAULT_ETCD: &str = "3.5.35";
+pub const DEFAULT_ETCD: &str = "3.5.35";
 /// The need of a test for the other versions of etcd, which the first tier does not install.
 const OTHER_ETCD_VERSIONS: &str = "etcd-versions";
 
@@ -103,7 +103,7 @@ impl Program {
         Ok(programs)
     }
 
-    /// The modules that a need in `tests/tiers.tsv` stands for. None if it is no program.
+    /// The modules that a need in `tests/tiers.tsv` stands for. Empty if it is not a program.
     pub(crate) fn for_need(need: &str) -> Result<Vec<Self>, Error> {
         let mut programs = Self::all()?;
         programs.retain(|program| program.need() == need);

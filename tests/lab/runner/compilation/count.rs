@@ -2,7 +2,7 @@
 //!
 //! The demo runs cargo three times: for the replacement of `protoc`, the helper and the provider.
 //! Cargo reports a crate of an earlier run only when it reaches it, so a count for each run would
-//! fall from 299 to 183. Runs that share their crates therefore share their count.
+//! fall when the next one starts. Runs that share their crates therefore share their count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -148,6 +148,6 @@ mod tests {
         assert_eq!(after("first", &["a", "b", "c"]), "compiled 3 crates");
         assert_eq!(after("first", &["a"]), "compiled 3 crates");
         assert_eq!(after("first", &["a", "d"]), "compiled 4 crates");
-        assert_eq!(after("second", &["a"]), "compiled 1 crates");
+        assert_eq!(after("second", &["a", "b"]), "compiled 2 crates");
     }
 }
