@@ -9,7 +9,7 @@ use etcd_resources::{Etcd, EtcdConfig};
 use formats::mutex::held;
 use futures::future::BoxFuture;
 use host::{Dial, HelperSource};
-use model::{Model, Path, Problem, Problems, Schema, Value};
+use model::{Diagnostic, Diagnostics, Model, Path, Schema, Value};
 use runtime::{
     session::Session,
     ssh::{Logins, SshConfig},
@@ -67,7 +67,7 @@ impl EtcdProvider {
         Self { dial: Some(dial), ..Self::new() }
     }
 
-    fn open_session(&self, config: &Config, diagnostics: &mut Problems) -> Session {
+    fn open_session(&self, config: &Config, diagnostics: &mut Diagnostics) -> Session {
         let helpers = helper::source().unwrap_or_else(|error| {
             diagnostics
                 .error(Path::NONE, "The helper for hosts cannot be read", format!("{error}."))
@@ -116,9 +116,9 @@ impl Provider for EtcdProvider {
         [self.etcd.functions(), Talos::functions()].concat()
     }
 
-    fn validate<'a>(&'a self, values: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, values: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             if values.is_wholly_known() {
                 let config = Config::from_value(values, &mut diagnostics);
                 Logins::read(&config.ssh, &mut diagnostics);
@@ -129,9 +129,9 @@ impl Provider for EtcdProvider {
         })
     }
 
-    fn configure(&self, values: Value) -> BoxFuture<'_, Problems> {
+    fn configure(&self, values: Value) -> BoxFuture<'_, Diagnostics> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             let config = Config::from_value(&values, &mut diagnostics);
             let session = values
                 .is_wholly_known()
@@ -144,9 +144,9 @@ impl Provider for EtcdProvider {
         })
     }
 
-    fn refuses_changes(&self) -> Option<Problem> {
+    fn refuses_changes(&self) -> Option<Diagnostic> {
         self.is_read_only.load(Ordering::Relaxed).then(|| {
-            Problem::error(
+            Diagnostic::error(
                 "The provider is read-only",
                 "With read_only or ETCD_READ_ONLY, no resource is created, changed or destroyed. \
                  Nothing was changed.",

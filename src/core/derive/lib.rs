@@ -62,7 +62,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
             }
 
             #[allow(clippy::disallowed_methods, reason = "the names come from the fields")]
-            fn from_value(value: &::model::Value, problems: &mut ::model::Problems) -> Self {
+            fn from_value(value: &::model::Value, diagnostics: &mut ::model::Diagnostics) -> Self {
                 Self { #decode }
             }
 
@@ -96,7 +96,7 @@ fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
             },
             first: quote!(#model::FIRST),
             declare: quote!(block.extend(#block);),
-            decode: quote!(#ident: #model::from_value(value, problems),),
+            decode: quote!(#ident: #model::from_value(value, diagnostics),),
             write: quote!(#model::write(&self.#ident, attributes);),
             unknown: quote!(names.extend(#model::unknown_inputs(&self.#ident));),
             mark_unknown: quote!(#model::mark_computed_unknown(&mut self.#ident);),
@@ -132,7 +132,7 @@ fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
         declare,
         decode: quote!(
             #ident: ::model::field::decode_at(
-                value.get(#name), || Self::#constant.into(), problems
+                value.get(#name), || Self::#constant.into(), diagnostics
             ),
         ),
         write: quote!(attributes.insert(#name.to_owned(), #as_field::encode(&self.#ident));),

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::{
     attr::{Attr, List, Map},
+    diagnostic::Diagnostics,
     number::Number,
     object::Model,
     path::{Nesting, Path},
-    problem::Problems,
     schema::{Attribute, Block, NestedBlock},
     types::Type,
     value::Value,
@@ -18,7 +18,7 @@ pub trait Field: Sized {
     fn ty() -> Type;
 
     /// Reports what is invalid, at paths relative to `value`, and reads it as null.
-    fn decode(value: &Value, problems: &mut Problems) -> Self;
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Self;
 
     fn encode(&self) -> Value;
 
@@ -38,7 +38,7 @@ pub trait Data: Sized {
     fn ty() -> Type;
 
     /// `None` if the value does not fit the type.
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self>;
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self>;
 
     fn encode(&self) -> Value;
 
@@ -65,11 +65,15 @@ pub trait Blocks {
 }
 
 /// Decodes a part of a value. Its path is built only if the part has a problem.
-pub fn decode_at<F: Field>(value: &Value, path: impl Fn() -> Path, problems: &mut Problems) -> F {
-    let mut found = Problems::default();
+pub fn decode_at<F: Field>(
+    value: &Value,
+    path: impl Fn() -> Path,
+    diagnostics: &mut Diagnostics,
+) -> F {
+    let mut found = Diagnostics::default();
     let field = F::decode(value, &mut found);
     if !found.0.is_empty() {
-        problems.extend_in(path(), found);
+        diagnostics.extend_in(path(), found);
     }
     field
 }
@@ -79,11 +83,11 @@ impl<T: Data> Field for Attr<T> {
         T::ty()
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Self {
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Self {
         match value.plain() {
             Value::Null => Self::Null,
             Value::Unknown(refinement) => Self::Unknown(refinement.clone()),
-            known => T::decode(known, problems).into(),
+            known => T::decode(known, diagnostics).into(),
         }
     }
 
@@ -106,7 +110,7 @@ impl Field for Value {
         Type::Dynamic
     }
 
-    fn decode(value: &Value, _problems: &mut Problems) -> Self {
+    fn decode(value: &Value, _diagnostics: &mut Diagnostics) -> Self {
         value.clone()
     }
 
@@ -120,7 +124,7 @@ impl Data for String {
         Type::String
     }
 
-    fn decode(value: &Value, _problems: &mut Problems) -> Option<Self> {
+    fn decode(value: &Value, _diagnostics: &mut Diagnostics) -> Option<Self> {
         value.as_str().map(str::to_owned)
     }
 
@@ -134,7 +138,7 @@ impl Data for bool {
         Type::Bool
     }
 
-    fn decode(value: &Value, _problems: &mut Problems) -> Option<Self> {
+    fn decode(value: &Value, _diagnostics: &mut Diagnostics) -> Option<Self> {
         value.as_bool()
     }
 
@@ -148,7 +152,7 @@ impl Data for Number {
         Type::Number
     }
 
-    fn decode(value: &Value, _problems: &mut Problems) -> Option<Self> {
+    fn decode(value: &Value, _diagnostics: &mut Diagnostics) -> Option<Self> {
         match value {
             Value::Number(number) => Some(number.clone()),
             _ => None,
@@ -167,8 +171,8 @@ impl Data for i64 {
         Type::Number
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
-        let number = Number::decode(value, problems)?;
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        let number = Number::decode(value, diagnostics)?;
         let whole = number.as_i64();
         if whole.is_none() {
             let why = if number.as_str().contains('.') {
@@ -177,7 +181,7 @@ impl Data for i64 {
                 "is out of range"
             };
             let cause = format!("The value must be a whole number, but {number} {why}.");
-            problems.error(Path::NONE, "Not a whole number", cause);
+            diagnostics.error(Path::NONE, "Not a whole number", cause);
         }
         whole
     }
@@ -192,8 +196,8 @@ impl<F: Field> Data for Vec<F> {
         Type::list(F::ty())
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
-        let element = |(index, value)| decode_at(value, || Path::NONE.index(index), problems);
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        let element = |(index, value)| decode_at(value, || Path::NONE.index(index), diagnostics);
         Some(value.as_list()?.iter().enumerate().map(element).collect())
     }
 
@@ -211,9 +215,9 @@ impl<F: Field> Data for BTreeMap<String, F> {
         Type::map(F::ty())
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
         let entry = |(key, value): (&String, _)| {
-            let element = decode_at(value, || Path::NONE.key(key), problems);
+            let element = decode_at(value, || Path::NONE.key(key), diagnostics);
             (key.clone(), element)
         };
         Some(value.as_map()?.iter().map(entry).collect())
@@ -233,8 +237,8 @@ impl<M: Model> Data for M {
         M::block().object()
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
-        value.as_map().map(|_| M::from_value(value, problems))
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        value.as_map().map(|_| M::from_value(value, diagnostics))
     }
 
     fn encode(&self) -> Value {

@@ -1,5 +1,5 @@
 //! Terraform's values and schemas, the typed [`Model`] that a resource declares, and the
-//! [`Problem`] that reaches a user.
+//! [`Diagnostic`] that reaches a user.
 //!
 //! The crate is pure, so planners use it too. Only the plugin knows the wire format.
 
@@ -11,12 +11,12 @@
 extern crate self as model;
 
 mod attr;
+mod diagnostic;
 pub mod field;
 pub mod json;
 mod number;
 mod object;
 mod path;
-mod problem;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -24,11 +24,11 @@ mod types;
 mod value;
 
 pub use attr::{Attr, List, Map};
+pub use diagnostic::{Diagnostic, Diagnostics, Severity};
 pub use model_derive::Model;
 pub use number::Number;
 pub use object::{Model, State};
 pub use path::{AttributeName, Nesting, Path, Segment};
-pub use problem::{Problem, Problems, Severity};
 pub use schema::{Attribute, Block, Mode, NestedBlock, Schema};
 pub use types::{InvalidType, Object, Type};
 pub use value::{Refinement, Value};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::{
+    diagnostic::Diagnostics,
     path::AttributeName,
-    problem::Problems,
     schema::{Block, Schema},
     value::Value,
 };
@@ -35,7 +35,7 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
     fn block() -> Block;
 
     /// Reports every invalid attribute, and reads it as null.
-    fn from_value(value: &Value, problems: &mut Problems) -> Self;
+    fn from_value(value: &Value, diagnostics: &mut Diagnostics) -> Self;
 
     fn write(&self, attributes: &mut BTreeMap<String, Value>);
 
@@ -51,7 +51,7 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
 
     /// Decodes a value that has been validated before.
     fn of(value: &Value) -> Self {
-        Self::from_value(value, &mut Problems::default())
+        Self::from_value(value, &mut Diagnostics::default())
     }
 
     /// Changes a value of a larger model, of which this one declares a part. Attributes that the

@@ -1,6 +1,6 @@
 //! What the derive macro generates.
 
-use crate::{Attr, List, Map, Mode, Model, Number, Problems, Refinement, Type, Value};
+use crate::{Attr, Diagnostics, List, Map, Mode, Model, Number, Refinement, Type, Value};
 
 /// Manages a
 /// thing.
@@ -121,10 +121,10 @@ fn reports_every_number_that_is_not_whole() {
         ("ports", Value::List(vec![number("1.0"), number("1.5")])),
         ("places", Value::object([("a", place)])),
     ]);
-    let mut problems = Problems::default();
-    Thing::from_value(&value, &mut problems);
+    let mut diagnostics = Diagnostics::default();
+    Thing::from_value(&value, &mut diagnostics);
     let lines: Vec<String> =
-        problems.iter().map(|one| format!("{}: {}", one.path, one.cause)).collect();
+        diagnostics.iter().map(|one| format!("{}: {}", one.path, one.cause)).collect();
     assert_eq!(
         lines,
         [

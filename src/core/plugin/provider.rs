@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Model, Problem, Problems, Schema, State, Type, Value};
+use model::{Diagnostic, Diagnostics, Model, Schema, State, Type, Value};
 use tokio::sync::mpsc;
 
 pub trait Provider: Send + Sync + 'static {
@@ -31,13 +31,13 @@ pub trait Provider: Send + Sync + 'static {
         Vec::new()
     }
     /// Validates the provider block offline. Values may be unknown.
-    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
     /// Configures the provider. During a plan, values may be unknown.
-    fn configure(&self, config: Value) -> BoxFuture<'_, Problems>;
+    fn configure(&self, config: Value) -> BoxFuture<'_, Diagnostics>;
     /// The error for every creation, update, deletion and action, if the configuration allows none.
-    fn refuses_changes(&self) -> Option<Problem> {
+    fn refuses_changes(&self) -> Option<Diagnostic> {
         None
     }
     /// Asks running operations to stop at their next safe point. Returns immediately.
@@ -56,13 +56,17 @@ pub trait Resource<M: State = Value>: Send + Sync + 'static {
         None
     }
     /// Validates a configuration offline. Values may be unknown.
-    fn validate<'a>(&'a self, _config: &'a M) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    fn validate<'a>(&'a self, _config: &'a M) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
     /// Upgrades a state from an older schema version.
-    fn upgrade(&self, version: i64, _raw: serde_json::Value) -> BoxFuture<'_, Result<M, Problems>> {
+    fn upgrade(
+        &self,
+        version: i64,
+        _raw: serde_json::Value,
+    ) -> BoxFuture<'_, Result<M, Diagnostics>> {
         Box::pin(async move {
-            Err(Problem::error(
+            Err(Diagnostic::error(
                 format!("Cannot read the state of {}", self.type_name()),
                 format!(
                     "The state has schema version {version}, which this provider does not support."
@@ -77,8 +81,8 @@ pub trait Resource<M: State = Value>: Send + Sync + 'static {
     /// the results.
     fn plan(&self, change: Change<M>) -> BoxFuture<'_, Plan<M>>;
     /// Plans a destroy, and returns the private state that [`Self::delete`] receives.
-    fn plan_delete(&self, current: Current<M>) -> BoxFuture<'_, (Vec<u8>, Problems)> {
-        Box::pin(async move { (current.private, Problems::new()) })
+    fn plan_delete(&self, current: Current<M>) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
+        Box::pin(async move { (current.private, Diagnostics::new()) })
     }
     fn create(&self, change: Change<M>) -> BoxFuture<'_, Outcome<M>>;
     fn update(&self, change: Change<M>) -> BoxFuture<'_, Outcome<M>>;
@@ -86,7 +90,7 @@ pub trait Resource<M: State = Value>: Send + Sync + 'static {
     /// Imports an existing object by ID or identity. Core refreshes it immediately afterwards.
     fn import(&self, _target: Import) -> BoxFuture<'_, Outcome<M>> {
         Box::pin(async move {
-            Outcome::absent(Problem::error(
+            Outcome::absent(Diagnostic::error(
                 format!("{} cannot be imported", self.type_name()),
                 "This resource type does not support import.",
             ))
@@ -156,7 +160,7 @@ pub struct Plan<M = Value> {
     /// The private state that is passed to the apply.
     pub private: Vec<u8>,
     pub identity: Value,
-    pub diagnostics: Problems,
+    pub diagnostics: Diagnostics,
 }
 
 /// The result of a read, an apply or an import.
@@ -169,17 +173,17 @@ pub struct Outcome<M: State = Value> {
     /// Null if the resource has no identity.
     pub identity: Value,
     /// Core stores `state` and `private` even if there is an error.
-    pub diagnostics: Problems,
+    pub diagnostics: Diagnostics,
 }
 
 impl<M: State> Outcome<M> {
     /// An object that has no identity.
-    pub fn new(state: M, private: Vec<u8>, diagnostics: Problems) -> Self {
+    pub fn new(state: M, private: Vec<u8>, diagnostics: Diagnostics) -> Self {
         Self { state: state.into(), private, ..Self::absent(diagnostics) }
     }
 
     /// The object was removed, or its creation failed.
-    pub fn absent(diagnostics: impl Into<Problems>) -> Self {
+    pub fn absent(diagnostics: impl Into<Diagnostics>) -> Self {
         Self {
             state: M::OrNull::default(),
             private: Vec::new(),
@@ -189,7 +193,7 @@ impl<M: State> Outcome<M> {
     }
 
     /// An outcome that keeps the current state.
-    pub fn unchanged(current: Current<M>, diagnostics: Problems) -> Self {
+    pub fn unchanged(current: Current<M>, diagnostics: Diagnostics) -> Self {
         Self {
             state: current.state.into(),
             private: current.private,
@@ -213,10 +217,10 @@ pub trait DataSource<M: State = Value>: Send + Sync + 'static {
     fn type_name(&self) -> &'static str;
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    fn validate<'a>(&'a self, _config: &'a M) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    fn validate<'a>(&'a self, _config: &'a M) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
-    fn read(&self, config: M) -> BoxFuture<'_, (M::OrNull, Problems)>;
+    fn read(&self, config: M) -> BoxFuture<'_, (M::OrNull, Diagnostics)>;
 }
 
 /// Finds existing objects of a resource type, for `terraform query`.
@@ -226,10 +230,10 @@ pub trait ListResource: Send + Sync + 'static {
     /// The schema of the `config` block.
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
-    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Problems)>;
+    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Diagnostics)>;
 }
 
 /// An object that a [`ListResource`] found.
@@ -251,13 +255,13 @@ pub trait Action: Send + Sync + 'static {
     /// ephemeral.
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    fn validate<'a>(&'a self, _config: &'a Value) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
     /// Checks the action during the plan, and not again during the apply. Values may be unknown.
-    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems>;
+    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics>;
     /// Performs the action. All values are known.
-    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Problems>;
+    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Diagnostics>;
 }
 
 /// Sends lines that the CLI prints while an action runs.

@@ -1,7 +1,7 @@
 //! Schemas and problems as messages of the protocol.
 
 use model::{
-    Attribute, Block, Mode, NestedBlock, Nesting, Path, Problem, Problems, Schema, Segment,
+    Attribute, Block, Diagnostic, Diagnostics, Mode, NestedBlock, Nesting, Path, Schema, Segment,
     Severity,
 };
 
@@ -58,18 +58,18 @@ fn nested_block(nested: &NestedBlock) -> tfplugin5::schema::NestedBlock {
     }
 }
 
-pub(crate) fn diagnostics(problems: Problems) -> Vec<tfplugin5::Diagnostic> {
-    let diagnostic = |problem: Problem| tfplugin5::Diagnostic {
-        severity: match problem.severity {
+pub(crate) fn diagnostics(diagnostics: Diagnostics) -> Vec<tfplugin5::Diagnostic> {
+    let to_wire = |diagnostic: Diagnostic| tfplugin5::Diagnostic {
+        severity: match diagnostic.severity {
             Severity::Error => tfplugin5::diagnostic::Severity::Error,
             Severity::Warning => tfplugin5::diagnostic::Severity::Warning,
         }
         .into(),
-        summary: printable(&Cli::current().adapt(&problem.summary)),
-        detail: printable(&Cli::current().adapt(&problem.detail())),
-        attribute: (problem.path != Path::NONE).then(|| path(&problem.path.in_source())),
+        summary: printable(&Cli::current().adapt(&diagnostic.summary)),
+        detail: printable(&Cli::current().adapt(&diagnostic.detail())),
+        attribute: (diagnostic.path != Path::NONE).then(|| path(&diagnostic.path.in_source())),
     };
-    problems.0.into_iter().map(diagnostic).collect()
+    diagnostics.0.into_iter().map(to_wire).collect()
 }
 
 fn path(path: &Path) -> AttributePath {

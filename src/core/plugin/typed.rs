@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use futures::future::BoxFuture;
-use model::{Model, Problems, Schema, Value};
+use model::{Diagnostics, Model, Schema, Value};
 
 use crate::provider::{Change, Current, DataSource, Identity, Import, Outcome, Plan, Resource};
 
@@ -23,11 +23,11 @@ impl<M: Model> Change<M> {
     }
 }
 
-fn decode_change<M: Model>(change: Change, problems: &mut Problems) -> Change<M> {
+fn decode_change<M: Model>(change: Change, diagnostics: &mut Diagnostics) -> Change<M> {
     Change {
         prior: M::of(&change.prior),
         planned: M::of(&change.planned),
-        config: M::from_value(&change.config, problems),
+        config: M::from_value(&change.config, diagnostics),
         private: change.private,
         identity: change.identity,
     }
@@ -63,12 +63,12 @@ impl<M: Model, T: Resource<M>> Resource for Typed<T, M> {
         self.0.identity()
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut problems = Problems::new();
-            let config = M::from_value(config, &mut problems);
-            problems.extend(self.0.validate(&config).await);
-            problems
+            let mut diagnostics = Diagnostics::new();
+            let config = M::from_value(config, &mut diagnostics);
+            diagnostics.extend(self.0.validate(&config).await);
+            diagnostics
         })
     }
 
@@ -76,7 +76,7 @@ impl<M: Model, T: Resource<M>> Resource for Typed<T, M> {
         &self,
         version: i64,
         raw: serde_json::Value,
-    ) -> BoxFuture<'_, Result<Value, Problems>> {
+    ) -> BoxFuture<'_, Result<Value, Diagnostics>> {
         Box::pin(async move { Ok(self.0.upgrade(version, raw).await?.to_value()) })
     }
 
@@ -86,7 +86,7 @@ impl<M: Model, T: Resource<M>> Resource for Typed<T, M> {
 
     fn plan(&self, change: Change) -> BoxFuture<'_, Plan> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             let change = decode_change::<M>(change, &mut diagnostics);
             // An invalid value reads as null, so a plan would describe another configuration.
             let plan = if diagnostics.has_errors() {
@@ -108,20 +108,20 @@ impl<M: Model, T: Resource<M>> Resource for Typed<T, M> {
         })
     }
 
-    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(self.0.plan_delete(decode_current(current)))
     }
 
     fn create(&self, change: Change) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
-            let change = decode_change(change, &mut Problems::new());
+            let change = decode_change(change, &mut Diagnostics::new());
             encode_outcome(self.0.create(change).await)
         })
     }
 
     fn update(&self, change: Change) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
-            let change = decode_change(change, &mut Problems::new());
+            let change = decode_change(change, &mut Diagnostics::new());
             encode_outcome(self.0.update(change).await)
         })
     }
@@ -144,24 +144,24 @@ impl<M: Model, T: DataSource<M>> DataSource for Typed<T, M> {
         self.0.schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut problems = Problems::new();
-            let config = M::from_value(config, &mut problems);
-            problems.extend(self.0.validate(&config).await);
-            problems
+            let mut diagnostics = Diagnostics::new();
+            let config = M::from_value(config, &mut diagnostics);
+            diagnostics.extend(self.0.validate(&config).await);
+            diagnostics
         })
     }
 
-    fn read(&self, config: Value) -> BoxFuture<'_, (Value, Problems)> {
+    fn read(&self, config: Value) -> BoxFuture<'_, (Value, Diagnostics)> {
         Box::pin(async move {
-            let mut problems = Problems::new();
-            let config = M::from_value(&config, &mut problems);
-            if problems.has_errors() {
-                return (Value::Null, problems);
+            let mut diagnostics = Diagnostics::new();
+            let config = M::from_value(&config, &mut diagnostics);
+            if diagnostics.has_errors() {
+                return (Value::Null, diagnostics);
             }
-            let (state, problems) = self.0.read(config).await;
-            (encode(state), problems)
+            let (state, diagnostics) = self.0.read(config).await;
+            (encode(state), diagnostics)
         })
     }
 }

@@ -7,7 +7,7 @@ use std::{
 
 use formats::name::NodeKey;
 use host::{NodeError, proto::failure::Kind};
-use model::{Path, Problem};
+use model::{Diagnostic, Path};
 use planning::config::node::NODES;
 pub use planning::text::{by_cause, sentence};
 pub use store::chain;
@@ -41,11 +41,11 @@ pub enum HostError {
     NotYet(String),
     /// The observed state does not allow the operation.
     #[error("{}", .0.cause)]
-    Refused(Box<Problem>),
+    Refused(Box<Diagnostic>),
 }
 
-impl From<Problem> for HostError {
-    fn from(refusal: Problem) -> Self {
+impl From<Diagnostic> for HostError {
+    fn from(refusal: Diagnostic) -> Self {
         Self::Refused(Box::new(refusal))
     }
 }
@@ -57,9 +57,9 @@ impl From<store::Error> for HostError {
 }
 
 impl HostError {
-    /// See [`Problem::refusal`].
+    /// See [`Diagnostic::refusal`].
     pub fn refused(cause: impl Into<String>, hint: impl Into<String>) -> Self {
-        Problem::refusal(cause, hint).into()
+        Diagnostic::refusal(cause, hint).into()
     }
 
     /// The state that things are in, as a sentence; may be empty.
@@ -149,9 +149,9 @@ impl HostError {
 }
 
 /// An error that can be shown to the user.
-pub trait ToProblem: StdError + 'static {
+pub trait ToDiagnostic: StdError + 'static {
     /// An error diagnostic with the caller's summary.
-    fn problem(&self, summary: impl Into<String>) -> Problem;
+    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic;
 
     /// Whether the provider refused to continue, as opposed to an operation failing.
     fn is_refusal(&self) -> bool {
@@ -159,40 +159,43 @@ pub trait ToProblem: StdError + 'static {
     }
 }
 
-impl ToProblem for HostError {
+impl ToDiagnostic for HostError {
     fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused(_))
     }
 
-    fn problem(&self, summary: impl Into<String>) -> Problem {
+    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
         let cause = format!("{} {}", sentence(&self.line()), self.current_state());
-        Problem::error(summary, cause.trim()).at(self.path()).with_hint(sentence(&self.hint()))
+        Diagnostic::error(summary, cause.trim()).at(self.path()).with_hint(sentence(&self.hint()))
     }
 }
 
 /// The error for a run that is blocked before it is complete.
-pub fn blocked(what: &str, reasons: &[String], next: &str) -> Problem {
+pub fn blocked(what: &str, reasons: &[String], next: &str) -> Diagnostic {
     let sentences: Vec<String> = reasons.iter().map(|reason| sentence(reason)).collect();
-    Problem::error(format!("{what}: cannot continue"), format!("{}\n{next}", sentences.join("\n")))
+    Diagnostic::error(
+        format!("{what}: cannot continue"),
+        format!("{}\n{next}", sentences.join("\n")),
+    )
 }
 
 /// The error for a run that did not complete, including the steps that remain.
-pub fn run<S: Debug + Display, E: ToProblem>(
+pub fn run<S: Debug + Display, E: ToDiagnostic>(
     what: &str,
     error: &executor::Error<S, E>,
     next: &str,
-) -> Problem {
+) -> Diagnostic {
     use executor::Error;
     let mut diagnostic = match error {
         // The observation succeeded, and its result is the reason for stopping.
         Error::Observe(error) if error.is_refusal() => {
-            error.problem(format!("{what}: stopped before the next step"))
+            error.diagnostic(format!("{what}: stopped before the next step"))
         }
         Error::Observe(error) => {
-            error.problem(format!("{what}: observing the current state failed"))
+            error.diagnostic(format!("{what}: observing the current state failed"))
         }
         Error::Step { step, source, left } => {
-            let mut diagnostic = source.problem(format!("{what}: could not {step}"));
+            let mut diagnostic = source.diagnostic(format!("{what}: could not {step}"));
             if !left.is_empty() {
                 let left: Vec<String> = left.iter().map(ToString::to_string).collect();
                 diagnostic.add_line(&format!("Later steps that did not run: {}.", left.join("; ")));
@@ -200,13 +203,15 @@ pub fn run<S: Debug + Display, E: ToProblem>(
             diagnostic
         }
         Error::Blocked(reasons) => return blocked(what, reasons, next),
-        Error::Cancelled(_) => Problem::error(format!("{what}: canceled"), sentence(&chain(error))),
+        Error::Cancelled(_) => {
+            Diagnostic::error(format!("{what}: canceled"), sentence(&chain(error)))
+        }
         Error::Deadline { log_hint, .. } => {
-            Problem::error(format!("{what} was not completed"), sentence(&chain(error)))
+            Diagnostic::error(format!("{what} was not completed"), sentence(&chain(error)))
                 .with_hint(sentence(log_hint.as_deref().unwrap_or_default()))
         }
         Error::Stuck(_) => {
-            Problem::error(format!("{what} was not completed"), sentence(&chain(error)))
+            Diagnostic::error(format!("{what} was not completed"), sentence(&chain(error)))
         }
     };
     diagnostic.add_line(next);

@@ -15,7 +15,7 @@ use host::{
         Failure, ObserveRequest, ObserveResponse, ReadRbacRequest, ReadRbacResponse, failure::Kind,
     },
 };
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::config::node::{NODES, NodeConfig};
 use tokio::time::{Instant, timeout_at};
 
@@ -64,7 +64,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     pub fn new(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-    ) -> Result<Self, Problems> {
+    ) -> Result<Self, Diagnostics> {
         Self::resolve(context, nodes, |node| context.target(node))
     }
 
@@ -73,16 +73,16 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     pub fn known(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-    ) -> Result<Self, Problems> {
+    ) -> Result<Self, Diagnostics> {
         Self::resolve(context, nodes, |node| context.logins.known_target(node))
     }
 
     fn resolve(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-        route: impl Fn(&NodeConfig) -> Result<SshTarget, Problem>,
-    ) -> Result<Self, Problems> {
-        let mut diagnostics = Problems::new();
+        route: impl Fn(&NodeConfig) -> Result<SshTarget, Diagnostic>,
+    ) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
         let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
         for (key, config) in nodes {
             let Ok(parsed) = NodeKey::parse(key) else {
@@ -97,7 +97,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 }
                 Err(bad) => {
                     diagnostics.push(
-                        Problem::error(
+                        Diagnostic::error(
                             format!("{} of node \"{key}\" cannot be used", bad.path),
                             bad.cause,
                         )

@@ -4,7 +4,7 @@ use std::{env, sync::Arc, time::Duration};
 
 use aws_lc_rs::rand;
 use host::{Dial, HelperSource, Pool, SshTarget};
-use model::Problem;
+use model::Diagnostic;
 use planning::config::node::NodeConfig;
 use tokio::sync::watch;
 
@@ -57,7 +57,7 @@ impl Session {
     }
 
     /// Resolves a node's SSH settings.
-    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
         let target = self.logins.target(node)?;
         if self.relays_helper
             && let Ok(address) = node.address.as_ref().unwrap_or(&node.host).parse()

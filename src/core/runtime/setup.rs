@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use formats::mutex::held;
-use model::{Path, Problem, Problems, State};
+use model::{Diagnostic, Diagnostics, Path, State};
 use tf_plugin::provider::{Current, Outcome};
 
 pub enum Setup<C> {
@@ -39,16 +39,16 @@ impl<C> Shared<C> {
 }
 
 /// The configured provider, or an error that says why there is none.
-pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Problems> {
+pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Diagnostics> {
     match setup {
         Setup::Ready(context) => Ok(Arc::clone(context)),
-        Setup::Unknown => Err(Problem::error(
+        Setup::Unknown => Err(Diagnostic::error(
             "The provider configuration is not known yet",
             "The provider block depends on a value that is known only after this apply. Apply \
              that dependency first with -target, or use values that are known at plan time.",
         )
         .into()),
-        Setup::Missing => Err(Problem::error(
+        Setup::Missing => Err(Diagnostic::error(
             "The provider is not configured",
             "The CLI sent a request before configuring the provider. This is a bug; please report \
              it.",
@@ -59,7 +59,7 @@ pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Problems> {
 
 /// The unchanged object, with a warning if the provider configuration is unknown.
 pub fn not_read<C, M: State>(setup: &Setup<C>, current: Current<M>) -> Outcome<M> {
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     if matches!(setup, Setup::Unknown) {
         diagnostics.warning(
             Path::NONE,

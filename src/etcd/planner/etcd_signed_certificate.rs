@@ -1,6 +1,6 @@
 //! A client certificate for a key that the provider never sees. Only an apply can reissue it.
 
-use model::{Attr, Model, Problems};
+use model::{Attr, Diagnostics, Model};
 
 use crate::{
     config::{
@@ -82,9 +82,9 @@ pub struct Desired {
 
 impl Config {
     /// The checks that need no cluster, which may be unknown at plan time.
-    pub fn check(&self, problems: &mut Problems) {
-        common_name::check(self.common_name.as_deref(), problems);
-        read_lifetime(self.certificate_lifetime.as_deref(), problems);
+    pub fn check(&self, diagnostics: &mut Diagnostics) {
+        common_name::check(self.common_name.as_deref(), diagnostics);
+        read_lifetime(self.certificate_lifetime.as_deref(), diagnostics);
     }
 
     /// Whether the certificate in `prior` can stay.
@@ -110,19 +110,19 @@ impl Config {
         &self,
         cluster: &Name,
         issuer: &Issuer,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Desired> {
         if issuer.is_external() {
-            problems.error(
+            diagnostics.error(
                 Self::CLUSTER,
                 "The cluster's CA is not managed by this provider",
                 "An external step-ca takes the names from the request and lets its holder renew. \
                  Have that CA sign the request directly.",
             );
         }
-        let common_name = common_name::read(self.common_name.as_deref(), cluster, problems);
-        let lifetime_s = read_lifetime(self.certificate_lifetime.as_deref(), problems)?;
-        (!problems.has_errors()).then_some(Desired { common_name, lifetime_s })
+        let common_name = common_name::read(self.common_name.as_deref(), cluster, diagnostics);
+        let lifetime_s = read_lifetime(self.certificate_lifetime.as_deref(), diagnostics)?;
+        (!diagnostics.has_errors()).then_some(Desired { common_name, lifetime_s })
     }
 }
 
@@ -163,11 +163,11 @@ mod tests {
 
     fn refusals(common_name: &str, issuer: &Issuer) -> Vec<String> {
         let config = Config { common_name: common_name.into(), ..Config::default() };
-        let mut problems = Problems::default();
-        let desired = config.read(&Name::parse("k8s").expect("a name"), issuer, &mut problems);
-        assert_eq!(desired.is_none(), problems.has_errors());
-        let found = problems.0.into_iter();
-        found.map(|problem| problem.summary).collect()
+        let mut diagnostics = Diagnostics::default();
+        let desired = config.read(&Name::parse("k8s").expect("a name"), issuer, &mut diagnostics);
+        assert_eq!(desired.is_none(), diagnostics.has_errors());
+        let found = diagnostics.0.into_iter();
+        found.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

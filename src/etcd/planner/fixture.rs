@@ -94,6 +94,6 @@ impl<D: OnHosts> Update<D> {
     /// The plan of such an update, with these observations.
     pub(crate) fn assess_view(view: View<D>) -> Assessment {
         let update = Self::unchanged(view.desired.clone(), view.known.clone());
-        update.assess(&Course::InPlace(Box::new(view)), false, model::Problems::new())
+        update.assess(&Course::InPlace(Box::new(view)), false, model::Diagnostics::new())
     }
 }

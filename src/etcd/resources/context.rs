@@ -11,7 +11,7 @@ use std::{
 
 use formats::mutex::held;
 use host::{HostKey, Secret, SshTarget};
-use model::Problem;
+use model::Diagnostic;
 use planner::{
     lifecycle::dead_host::Reported, pki::certificate::Certificate, release::checksums::Archives,
 };
@@ -39,7 +39,7 @@ pub(crate) struct Context {
     /// The objects in the state that this run has encountered.
     pub(crate) in_state: InState,
     /// The errors of the hosts that a refresh found with another key than their `host_key`.
-    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Problem>>,
+    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
     pub(crate) dead_hosts: Mutex<Reported>,
     pub(crate) signers: Signers,
     /// The certificates of the CAs that this run has planned, by their URLs.

@@ -1,7 +1,7 @@
 //! The `etcd_backup_key` resource: a KMS key that lets hosts write backups but not read them.
 
 use futures::future::BoxFuture;
-use model::{Attr, Model, Path, Problem, Problems, Schema};
+use model::{Attr, Diagnostic, Diagnostics, Model, Path, Schema};
 use planner::backup::{BackupKeyConfig as Config, Kms as Settings};
 use runtime::diagnostics::sentence;
 use store::Kms;
@@ -11,13 +11,13 @@ use crate::on_hosts::deletion::protected;
 
 pub(crate) struct EtcdBackupKey;
 
-fn failed(summary: &str, error: &store::Error) -> Problems {
+fn failed(summary: &str, error: &store::Error) -> Diagnostics {
     let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
-    Problem::error(summary, detail.trim()).into()
+    Diagnostic::error(summary, detail.trim()).into()
 }
 
 /// A KMS client for the key's region.
-async fn service(config: &Config, arn: &str) -> Result<Kms, Problems> {
+async fn service(config: &Config, arn: &str) -> Result<Kms, Diagnostics> {
     let mut settings = Settings::of(arn, config.endpoint.cloned(), None);
     if arn.is_empty() {
         let region = match config.region.cloned() {
@@ -27,19 +27,19 @@ async fn service(config: &Config, arn: &str) -> Result<Kms, Problems> {
         settings.region = region.ok_or_else(|| {
             let detail = "Set region, or the AWS_REGION environment variable. The region of a key \
                           cannot be changed later.";
-            Problem::error("Missing region for the backup key", detail).at(Config::REGION)
+            Diagnostic::error("Missing region for the backup key", detail).at(Config::REGION)
         })?;
     }
     let service = Kms::open(&settings, None).await;
     service.map_err(|error| failed("Cannot create the KMS client", &error))
 }
 
-async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
+async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
     let (key, service) = (change.planned.key(), service(&change.planned, "").await?);
     let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::Kind::Exists {
-            diagnostics = Problem::error(
+            diagnostics = Diagnostic::error(
                 format!("KMS key alias/{} already exists", key.alias),
                 "Nothing was changed.",
             )
@@ -51,19 +51,19 @@ async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
     })?;
     let mut state = change.planned.clone();
     state.arn = arn.into();
-    Ok(Outcome::new(state, Vec::new(), Problems::new()))
+    Ok(Outcome::new(state, Vec::new(), Diagnostics::new()))
 }
 
-async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
+async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
     let arn = change.prior.arn.or_default();
     let service = service(&change.prior, &arn).await?;
     let (prior, key) = (change.prior.key(), change.planned.key());
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(Outcome::new(change.planned.clone(), Vec::new(), Problems::new()))
+    Ok(Outcome::new(change.planned.clone(), Vec::new(), Diagnostics::new()))
 }
 
-async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
+async fn delete(current: &Current<Config>) -> Result<Diagnostics, Diagnostics> {
     let state = &current.state;
     let refused = protected(&state.deletion_protection, &state.arn, "backup key");
     if refused.has_errors() {
@@ -72,7 +72,7 @@ async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
     let (key, arn) = (state.key(), state.arn.or_default());
     let dropped = service(state, &arn).await?.delete_key(&key, &arn).await;
     dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     diagnostics.warning(
         Path::NONE,
         format!("Backup key {} will be deleted in {} days", key.alias, key.deletion_days),
@@ -95,7 +95,7 @@ impl Resource<Config> for EtcdBackupKey {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move { config.check() })
     }
 
@@ -110,9 +110,9 @@ impl Resource<Config> for EtcdBackupKey {
                 Ok(Some(found)) => {
                     let mut state = current.state;
                     state.drift = found.into_iter().collect();
-                    Outcome::new(state, Vec::new(), Problems::new())
+                    Outcome::new(state, Vec::new(), Diagnostics::new())
                 }
-                Ok(None) => Outcome::absent(Problems::new()),
+                Ok(None) => Outcome::absent(Diagnostics::new()),
                 Err(error) => {
                     let diagnostics = failed("Cannot read the backup key", &error);
                     Outcome::unchanged(current, diagnostics)
@@ -140,8 +140,8 @@ impl Resource<Config> for EtcdBackupKey {
                     let detail = "Existing backups refer to this key. Nothing was changed.";
                     let hint = "Create a second etcd_backup_key, and keep this one for as long as \
                                 you keep its backups.";
-                    let error =
-                        Problem::error(format!("{name} cannot be changed"), detail).with_hint(hint);
+                    let error = Diagnostic::error(format!("{name} cannot be changed"), detail)
+                        .with_hint(hint);
                     diagnostics.push(error.at(name));
                 }
             }
@@ -185,9 +185,9 @@ impl Resource<Config> for EtcdBackupKey {
                 Ok(Some(found)) => {
                     state.alias = alias.into();
                     state.arn = found.arn.into();
-                    Outcome::new(state, Vec::new(), Problems::new())
+                    Outcome::new(state, Vec::new(), Diagnostics::new())
                 }
-                Ok(None) => Outcome::absent(Problem::error(
+                Ok(None) => Outcome::absent(Diagnostic::error(
                     format!("KMS key alias/{alias} not found"),
                     "The import ID is the key's alias. Set AWS_REGION to the key's region.",
                 )),

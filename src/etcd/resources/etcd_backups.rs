@@ -1,7 +1,7 @@
 //! The `etcd_backups` data source, which lists a cluster's backups in a bucket.
 
 use futures::future::{BoxFuture, join_all};
-use model::{Attr, List, Model, Problem, Problems, Schema};
+use model::{Attr, Diagnostic, Diagnostics, List, Model, Schema};
 use planner::{
     backup::{
         BackupName, ClusterIdentity, Lineage, Manifest, Rehearsed, S3Place, delta::Window,
@@ -129,42 +129,42 @@ impl DataSource<Config> for EtcdBackups {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let place = config.s3.or_default();
-            let mut problems = near_misses(&place, &Attr::Null);
-            problems.extend(check_ca_certificate(&place));
-            problems.extend(config.s3.known().map(S3Place::errors).unwrap_or_default());
-            problems
+            let mut diagnostics = near_misses(&place, &Attr::Null);
+            diagnostics.extend(check_ca_certificate(&place));
+            diagnostics.extend(config.s3.known().map(S3Place::errors).unwrap_or_default());
+            diagnostics
         })
     }
 
-    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Problems)> {
+    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Diagnostics)> {
         Box::pin(async move {
             match find(&config).await {
-                Ok(state) => (Some(state), Problems::new()),
-                Err(problem) => (Some(config), problem.into()),
+                Ok(state) => (Some(state), Diagnostics::new()),
+                Err(diagnostic) => (Some(config), diagnostic.into()),
             }
         })
     }
 }
 
-async fn find(config: &Config) -> Result<Config, Problem> {
+async fn find(config: &Config) -> Result<Config, Diagnostic> {
     let failed = |error: store::Error| {
         let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
-        Problem::error("Cannot list the backups", detail.trim())
+        Diagnostic::error("Cannot list the backups", detail.trim())
     };
     let name = Name::parse(&config.cluster.or_default());
     let name = name.map_err(|error| {
-        Problem::error("Invalid name", sentence(&error.to_string())).at(Config::CLUSTER)
+        Diagnostic::error("Invalid name", sentence(&error.to_string())).at(Config::CLUSTER)
     })?;
     let place = config.s3.known().ok_or_else(|| {
         let detail = "Add an s3 block with the same bucket and the same region or endpoint as the \
                       backup schedule.";
-        Problem::error("Missing s3 block", detail)
+        Diagnostic::error("Missing s3 block", detail)
     })?;
     // Core has validated the known values.
-    let settings = place.checked(&mut Problems::new());
+    let settings = place.checked(&mut Diagnostics::new());
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
     let mut catalogue = bucket.catalogue(&settings.prefix, &name).await.map_err(failed)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, Map, Model, Problems, Schema};
+use model::{Attr, Diagnostics, Map, Model, Schema};
 use planner::{
     backup::{
         Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage, TalosConfig,
@@ -17,7 +17,7 @@ use planner::{
     timestamp::rfc3339,
 };
 use runtime::{
-    diagnostics::{HostError, ToProblem},
+    diagnostics::{HostError, ToDiagnostic},
     setup::ready,
 };
 use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
@@ -107,7 +107,7 @@ impl EtcdSnapshot {
         Self(shared)
     }
 
-    async fn take(&self, change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
+    async fn take(&self, change: &Change<Config>) -> Result<Outcome<Config>, Diagnostics> {
         let context = ready(&self.0.get())?;
         let (mut state, storage) = (change.planned.clone(), &change.config.storage);
         storage.missing_secrets().require()?;
@@ -117,7 +117,7 @@ impl EtcdSnapshot {
             Place::Other(to) => &mut to.encryption,
         };
         let generated = passphrase::generate_key(encryption, storage).await;
-        generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
+        generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
         if let (Some(source), Place::Other(to)) = (change.config.talos.known(), &to) {
             let (taken, warnings) = talos::take(source, to, storage).await?;
             state.facts = facts(&taken);
@@ -141,7 +141,7 @@ impl EtcdSnapshot {
                 snapshot::take(&hosts, handle, &to, credentials, for_kms, SNAPSHOT_NAME).await
             }
         };
-        let taken = taken.map_err(|error| error.problem("Cannot take the snapshot"))?;
+        let taken = taken.map_err(|error| error.diagnostic("Cannot take the snapshot"))?;
         state.facts = facts(&taken);
         Ok(Outcome::new(state, Vec::new(), diagnostics))
     }
@@ -157,33 +157,33 @@ enum Place {
 
 impl Place {
     /// Parses the destination. All of its attributes must be known.
-    fn read(config: &Config) -> Result<Self, Problems> {
+    fn read(config: &Config) -> Result<Self, Diagnostics> {
         let Some(node) = config.node.known() else {
             return snapshot::destination(&config.storage, &config.local)
                 .map(|to| Self::Other(Box::new(to)));
         };
-        let mut problems = Problems::default();
+        let mut diagnostics = Diagnostics::default();
         let is_elsewhere = !config.storage.s3.is_null() || !config.local.directory.is_null();
         if is_elsewhere {
             let detail = "node cannot be combined with s3 or directory. Remove node, or remove \
                           the other two.";
-            problems.error(Config::NODE, "Conflicting snapshot destinations", detail);
+            diagnostics.error(Config::NODE, "Conflicting snapshot destinations", detail);
         }
         if !config.storage.kms_credentials.is_null() {
             let detail = "With node, the host encrypts the snapshot with its own instance role. \
                           Remove kms_credentials, or use s3 or directory instead of node.";
-            problems.error(Config::NODE, "kms_credentials would have no effect", detail);
+            diagnostics.error(Config::NODE, "kms_credentials would have no effect", detail);
         }
         let key = NodeKey::parse(node).map_err(|error| {
-            problems.error(Config::NODE, "Invalid node key", error.to_string());
+            diagnostics.error(Config::NODE, "Invalid node key", error.to_string());
         });
-        let encryption = config.storage.encryption(None, &mut problems);
-        let compression = config.storage.keys.compression(&mut problems);
+        let encryption = config.storage.encryption(None, &mut diagnostics);
+        let compression = config.storage.keys.compression(&mut diagnostics);
         match key.ok().zip(encryption) {
-            Some((key, encryption)) if !problems.has_errors() => {
+            Some((key, encryption)) if !diagnostics.has_errors() => {
                 Ok(Self::Host(key, encryption, compression))
             }
-            _ => Err(problems),
+            _ => Err(diagnostics),
         }
     }
 }
@@ -218,24 +218,24 @@ fn is_due(prior: &Config, planned: &Config) -> bool {
     *prior == Config::default() || causes(prior) != causes(planned)
 }
 
-fn check_source(config: &Config) -> Problems {
+fn check_source(config: &Config) -> Diagnostics {
     let Config { cluster, talos, nodes, node, .. } = config;
-    let mut problems = talos::check(talos);
+    let mut diagnostics = talos::check(talos);
     if !cluster.is_unknown() && !talos.is_unknown() && cluster.is_null() == talos.is_null() {
         let detail = "Set cluster, such as etcd_cluster.k8s.cluster, or add a talos block.";
-        problems.error(Config::CLUSTER, "Exactly one of cluster and talos is required", detail);
+        diagnostics.error(Config::CLUSTER, "Exactly one of cluster and talos is required", detail);
     }
     if talos.known().is_some() && (node.known().is_some() || !nodes.entries.is_empty()) {
         let detail = "The machine that runs the apply connects to the Talos API itself. Remove \
                       node and nodes, and set s3 or directory.";
-        problems.error(Config::TALOS, "A snapshot of Talos uses no SSH host", detail);
+        diagnostics.error(Config::TALOS, "A snapshot of Talos uses no SSH host", detail);
     }
-    problems
+    diagnostics
 }
 
 /// The errors in `nodes`, which only a new snapshot reads.
-fn check_nodes(nodes: &Nodes) -> Problems {
-    if nodes.is_null() { Problems::new() } else { nodes.check() }
+fn check_nodes(nodes: &Nodes) -> Diagnostics {
+    if nodes.is_null() { Diagnostics::new() } else { nodes.check() }
 }
 
 impl Resource<Config> for EtcdSnapshot {
@@ -247,22 +247,22 @@ impl Resource<Config> for EtcdSnapshot {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let storage = &config.storage;
             let may_be_unknown =
                 [Config::CLUSTER, Config::TALOS, Config::NODES, Storage::KMS_CREDENTIALS];
             let is_known = config.unknown_inputs().iter().all(|name| may_be_unknown.contains(name))
                 && !storage.kms_credentials.is_unknown();
-            let mut problems = match Place::read(config) {
-                Err(problems) if is_known => problems,
+            let mut diagnostics = match Place::read(config) {
+                Err(diagnostics) if is_known => diagnostics,
                 _ => storage.check_access_keys(),
             };
-            problems.extend(local_directory::check(&config.local));
-            problems.extend(kms::check(storage));
-            problems.extend(check_source(config));
-            problems.extend(storage.near_misses());
-            problems
+            diagnostics.extend(local_directory::check(&config.local));
+            diagnostics.extend(kms::check(storage));
+            diagnostics.extend(check_source(config));
+            diagnostics.extend(storage.near_misses());
+            diagnostics
         })
     }
 
@@ -270,7 +270,7 @@ impl Resource<Config> for EtcdSnapshot {
         Box::pin(async move {
             // There is nothing to refresh: the snapshot never changes, and it may be stored on
             // another machine.
-            Outcome::unchanged(current, Problems::new())
+            Outcome::unchanged(current, Diagnostics::new())
         })
     }
 
@@ -296,7 +296,7 @@ impl Resource<Config> for EtcdSnapshot {
     fn update(&self, change: Change<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
             if change.planned.to_value().is_wholly_known() {
-                return Outcome::new(change.planned, Vec::new(), Problems::new());
+                return Outcome::new(change.planned, Vec::new(), Diagnostics::new());
             }
             let result = self.take(&change).await;
             result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
@@ -304,7 +304,7 @@ impl Resource<Config> for EtcdSnapshot {
     }
 
     fn delete(&self, _current: Current<Config>) -> BoxFuture<'_, Outcome<Config>> {
-        Box::pin(async move { Outcome::absent(Problems::new()) })
+        Box::pin(async move { Outcome::absent(Diagnostics::new()) })
     }
 }
 
@@ -318,8 +318,9 @@ mod tests {
 
     #[test]
     fn rejects_an_unknown_attribute_of_a_node() {
-        let is_rejected =
-            |nodes: Value| check_nodes(&Nodes::decode(&nodes, &mut Problems::new())).has_errors();
+        let is_rejected = |nodes: Value| {
+            check_nodes(&Nodes::decode(&nodes, &mut Diagnostics::new())).has_errors()
+        };
         let with = |name: &str| {
             let node = [("host", Value::string("a")), (name, Value::string("b"))];
             Value::object([("1", Value::object(node))])

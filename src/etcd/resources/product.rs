@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, atomic::AtomicBool};
 
-use model::Problems;
+use model::Diagnostics;
 use planner::config::endpoint::check_base;
 use runtime::{session::Session, ssh::at_home};
 use tf_plugin::{
@@ -41,7 +41,7 @@ pub struct Etcd {
 
 #[allow(missing_docs, reason = "most methods have the names of those of `Provider`")]
 impl Etcd {
-    pub fn validate(config: &EtcdConfig, diagnostics: &mut Problems) {
+    pub fn validate(config: &EtcdConfig, diagnostics: &mut Diagnostics) {
         let download = config.download.or_default();
         read_delivery(&download, diagnostics);
         if let Source::Mirror(url) = read_source(&download) {
@@ -55,7 +55,7 @@ impl Etcd {
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.
     pub fn relays_helper(config: &EtcdConfig) -> bool {
-        read_delivery(&config.download.or_default(), &mut Problems::new()).unwrap_or_default()
+        read_delivery(&config.download.or_default(), &mut Diagnostics::new()).unwrap_or_default()
             != Delivery::Upload
     }
 
@@ -64,7 +64,7 @@ impl Etcd {
         &self,
         session: Option<Arc<Session>>,
         config: &EtcdConfig,
-        diagnostics: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         let download = &config.download.or_default();
         let cache = download.cache.as_deref().map(at_home);

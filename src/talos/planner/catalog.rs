@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use model::Problems;
+use model::Diagnostics;
 use planning::fact::Fact;
 
 use super::{
@@ -28,14 +28,14 @@ pub fn check_catalog(
     config: &Config,
     desired: &Desired,
     catalog: &FactoryCatalog,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return;
     };
     let url = url.as_str();
     let version = &desired.variant.version;
-    if !check_version(url, version, &catalog.versions, problems) {
+    if !check_version(url, version, &catalog.versions, diagnostics) {
         return;
     }
     let is_raw = !config.schematic.is_null();
@@ -46,7 +46,7 @@ pub fn check_catalog(
             match look_up(name, offered) {
                 Lookup::Offered => {}
                 Lookup::Renamed(now) => {
-                    problems.warning(
+                    diagnostics.warning(
                         place,
                         "Extension was renamed",
                         format!(
@@ -56,7 +56,7 @@ pub fn check_catalog(
                     );
                 }
                 Lookup::Missing(near) => {
-                    problems.error(
+                    diagnostics.error(
                         place,
                         format!("Extension {name} does not exist for Talos {version}"),
                         suggestion(url, "extensions", offered.len(), near),
@@ -77,7 +77,7 @@ pub fn check_catalog(
         } else {
             Config::OVERLAY.member(OverlayConfig::NAME)
         };
-        problems.error(
+        diagnostics.error(
             place,
             format!("Overlay {overlay} does not exist for Talos {version}"),
             suggestion(url, "overlays", offered.len(), near),
@@ -85,7 +85,7 @@ pub fn check_catalog(
     }
     for (fact, what) in [(&catalog.extensions, "extensions"), (&catalog.overlays, "overlays")] {
         if let Some(Fact::Unknown(reason)) = fact {
-            problems.warning(
+            diagnostics.warning(
                 Config::TALOS_VERSION,
                 format!("Cannot verify the names of {what}"),
                 format!("{url} is unreachable: {reason}. An invalid name will fail during apply."),
@@ -99,12 +99,12 @@ fn check_version(
     url: &str,
     version: &TalosVersion,
     versions: &Fact<Vec<String>>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> bool {
     match versions {
         Fact::Known(versions) => {
             if let Some(instead) = missing_version(version, versions) {
-                problems.error(
+                diagnostics.error(
                     Config::TALOS_VERSION,
                     format!("The factory does not offer Talos {version}"),
                     format!("{url}: {instead}."),
@@ -113,7 +113,7 @@ fn check_version(
             }
         }
         Fact::Unknown(reason) => {
-            problems.warning(
+            diagnostics.warning(
                 Config::TALOS_VERSION,
                 "Cannot verify the Talos version and extensions",
                 format!(

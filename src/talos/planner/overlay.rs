@@ -1,6 +1,6 @@
 //! Checks that an image with an overlay can boot its board.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::Config,
@@ -17,7 +17,7 @@ const OFFICIAL: &str = "siderolabs/sbc-";
 ///
 /// This applies only to new content. It is not part of [`Desired::read`], so that an existing
 /// resource can still be refreshed and destroyed.
-pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
+pub fn check_overlay(desired: &Desired, diagnostics: &mut Diagnostics) {
     let (name, image) = match &desired.source {
         Source::Factory { schematic, .. } if !schematic.overlay.name.is_empty() => {
             (&schematic.overlay.name, &schematic.overlay.image)
@@ -30,7 +30,7 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
     };
     let architecture = desired.variant.architecture;
     if image.contains(OFFICIAL) && architecture != Architecture::Arm64 {
-        problems.error(
+        diagnostics.error(
             Config::ARCHITECTURE,
             "The overlay requires arm64",
             format!(
@@ -46,7 +46,7 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
         Format::Qcow2 => "A board cannot boot a qcow2 file",
         Format::Raw | Format::None => return,
     };
-    problems.error(
+    diagnostics.error(
         Config::IMAGE_FORMAT,
         "The overlay requires a raw image",
         format!(
@@ -73,9 +73,9 @@ mod tests {
             config.image_format = format.into();
             config.common.file_name = Attr::Null;
         }));
-        let mut problems = Problems::default();
-        check_overlay(&desired, &mut problems);
-        problems.0.iter().map(|found| found.path.dotted()).collect()
+        let mut diagnostics = Diagnostics::default();
+        check_overlay(&desired, &mut diagnostics);
+        diagnostics.0.iter().map(|found| found.path.dotted()).collect()
     }
 
     #[test]

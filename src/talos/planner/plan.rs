@@ -1,6 +1,6 @@
 //! Derives steps, drift and status from the findings.
 
-use model::{Path, Problem};
+use model::{Diagnostic, Path};
 
 use super::{
     desired::{Desired, Tagged},
@@ -17,8 +17,8 @@ pub struct Plan {
     /// Unreachable services that the apply needs.
     pub waits: Vec<Wait>,
     /// Errors that the user must resolve.
-    pub refusals: Vec<Problem>,
-    pub warnings: Vec<Problem>,
+    pub refusals: Vec<Diagnostic>,
+    pub warnings: Vec<Diagnostic>,
 }
 
 impl Plan {
@@ -27,14 +27,14 @@ impl Plan {
         let refusals = self
             .refusals
             .iter()
-            .map(|problem| format!("{}: {}", problem.summary, problem.detail()));
+            .map(|diagnostic| format!("{}: {}", diagnostic.summary, diagnostic.detail()));
         let waits = self.waits.iter().map(|wait| wait.reason.clone());
         waits.chain(refusals).collect()
     }
 
     /// The attribute of the first blocker.
     pub fn blocked_at(&self) -> Option<&Path> {
-        let refusals = self.refusals.iter().map(|problem| &problem.path);
+        let refusals = self.refusals.iter().map(|diagnostic| &diagnostic.path);
         self.waits.iter().map(|wait| &wait.place).chain(refusals).next()
     }
 }
@@ -57,9 +57,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
             [(finding.refusal, &mut plan.refusals), (finding.warning, &mut plan.warnings)]
         {
             // Report a problem that affects several nodes only for the first one.
-            let is_new = |found: &Problem| {
+            let is_new = |found: &Diagnostic| {
                 let is_same =
-                    |known: &Problem| known.path == found.path && known.summary == found.summary;
+                    |known: &Diagnostic| known.path == found.path && known.summary == found.summary;
                 !list.iter().any(is_same)
             };
             list.extend(found.filter(is_new));

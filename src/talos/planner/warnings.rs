@@ -1,6 +1,6 @@
 //! Checks for settings that have no effect or that produce an image that cannot boot.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::{BuilderConfig, Config, InstallerConfig},
@@ -11,28 +11,28 @@ use super::{
 };
 
 /// Adds warnings for probable mistakes, and errors for content that cannot boot.
-pub(super) fn config(config: &Config, desired: &Desired, problems: &mut Problems) {
+pub(super) fn config(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) {
     if let Some(kubernetes) = &desired.kubernetes
         && let Some(mismatch) = release::mismatch(&desired.variant.version, kubernetes)
     {
-        problems.warning(
+        diagnostics.warning(
             Config::KUBERNETES_VERSION,
             "Incompatible Talos and Kubernetes versions",
             mismatch,
         );
     }
-    kernel_args(config, desired, problems);
-    bootloader(desired, problems);
-    ineffective_content(config, desired, problems);
-    installer(config, desired, problems);
-    unpublished_build(desired, problems);
+    kernel_args(config, desired, diagnostics);
+    bootloader(desired, diagnostics);
+    ineffective_content(config, desired, diagnostics);
+    installer(config, desired, diagnostics);
+    unpublished_build(desired, diagnostics);
 }
 
 /// Warns if a build could be lost, because neither a registry nor a local file keeps it.
-fn unpublished_build(desired: &Desired, problems: &mut Problems) {
+fn unpublished_build(desired: &Desired, diagnostics: &mut Diagnostics) {
     let is_kept = desired.artifact.is_some() || desired.local_file.is_some();
     if matches!(desired.source, Source::Imager(_)) && !desired.targets.is_empty() && !is_kept {
-        problems.warning(
+        diagnostics.warning(
             Config::ARTIFACT_REPOSITORY,
             "The image is kept on Proxmox storages only",
             "An image cannot be downloaded from a storage, and no two builds have the same bytes. \
@@ -42,7 +42,7 @@ fn unpublished_build(desired: &Desired, problems: &mut Problems) {
     }
 }
 
-fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
+fn kernel_args(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) {
     let platform = &desired.variant.platform;
     let (arguments, is_raw) = match &desired.source {
         Source::Factory { schematic, .. } if !config.schematic.is_null() => {
@@ -56,7 +56,7 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
         };
         if let Some(other) = argument.strip_prefix("talos.platform=") {
             if other == platform {
-                problems.warning(
+                diagnostics.warning(
                     place(),
                     "Redundant talos.platform argument",
                     format!(
@@ -65,7 +65,7 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
                     ),
                 );
             } else {
-                problems.error(
+                diagnostics.error(
                     place(),
                     "talos.platform conflicts with platform",
                     format!(
@@ -79,7 +79,7 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
         // Any other value matches the default and is harmless.
         if argument == "talos.unified_cgroup_hierarchy=0" && desired.variant.version.at_least(1, 11)
         {
-            problems.warning(
+            diagnostics.warning(
                 place(),
                 "Kernel argument has no effect",
                 "Talos 1.11 and later always use the unified cgroup hierarchy, and only log this \
@@ -89,14 +89,14 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
     }
 }
 
-fn bootloader(desired: &Desired, problems: &mut Problems) {
+fn bootloader(desired: &Desired, diagnostics: &mut Diagnostics) {
     let Source::Factory { schematic, .. } = &desired.source else {
         return;
     };
     let chosen = schematic.bootloader;
     let is_grub = matches!(chosen, Bootloader::Grub | Bootloader::DualBoot);
     if desired.variant.secure_boot && is_grub {
-        problems.error(
+        diagnostics.error(
             Config::BOOTLOADER,
             "Secure Boot requires sd-boot",
             format!(
@@ -113,7 +113,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
         Format::None => false,
     };
     if chosen != Bootloader::Automatic && !has_effect {
-        problems.warning(
+        diagnostics.warning(
             Config::BOOTLOADER,
             "bootloader has no effect",
             "It applies only to disk images, and to ISOs since Talos 1.12. It still changes the \
@@ -123,7 +123,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
     if schematic.overlay.name.is_empty() || version.at_least(1, 7) {
         return;
     }
-    problems.error(
+    diagnostics.error(
         Config::OVERLAY,
         "Overlays not supported",
         "Overlays require Talos 1.7 or later.",
@@ -131,7 +131,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
 }
 
 /// Warns if kernel arguments or META values do not end up in the configured outputs.
-fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Problems) {
+fn ineffective_content(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) {
     let (has_arguments, has_meta) = match &desired.source {
         Source::Factory { schematic, .. } => {
             (!schematic.kernel_args.is_empty(), !schematic.meta.is_empty())
@@ -149,7 +149,7 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
         } else {
             "The arguments have no effect"
         };
-        problems.warning(
+        diagnostics.warning(
             at(Config::KERNEL_ARGS),
             "The installer ignores kernel arguments",
             format!(
@@ -159,7 +159,7 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
         );
     }
     if has_meta && !desired.has_image() {
-        problems.warning(
+        diagnostics.warning(
             at(Config::META),
             "meta has no effect",
             "Only boot images contain META values, and image_format is \"none\".",
@@ -167,7 +167,7 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
     }
 }
 
-fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
+fn installer(config: &Config, desired: &Desired, diagnostics: &mut Diagnostics) {
     let version = &desired.variant.version;
     let image = &desired.variant.platform;
     // With the imager, the user deliberately builds an installer for that platform. A factory's
@@ -178,7 +178,7 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
         && desired.has_image()
         && version.at_least(1, 10)
     {
-        problems.warning(
+        diagnostics.warning(
             Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Image and installer have different platforms",
             format!(
@@ -196,7 +196,7 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let builder = config.builder.known();
     let has_base = builder.is_some_and(|builder| !builder.base_installer.is_null());
     if has_base && desired.installer.is_none() {
-        problems.warning(
+        diagnostics.warning(
             Config::BUILDER.member(BuilderConfig::BASE_INSTALLER),
             "base_installer has no effect",
             "It is used only to build an installer, and there is no installer block.",
@@ -206,7 +206,7 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let tag = tag.rsplit_once(':').map_or("", |(_, tag)| tag);
     let is_other = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
     if is_other {
-        problems.warning(
+        diagnostics.warning(
             Config::BUILDER.member(BuilderConfig::IMAGER),
             "Imager version differs from talos_version",
             format!(

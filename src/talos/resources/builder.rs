@@ -10,7 +10,7 @@ use host::{
     },
     rpc,
 };
-use model::Problems;
+use model::Diagnostics;
 use planning::config::node::NodeConfig;
 use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts, progress::Progress};
 use sha2::{Digest, Sha256};
@@ -33,7 +33,7 @@ pub(super) struct Builder {
 
 impl Builder {
     /// Fails with diagnostics at `builder.host` if the block's connection settings are invalid.
-    pub(super) fn new(context: &Arc<Context>, config: &BuilderConfig) -> Result<Self, Problems> {
+    pub(super) fn new(context: &Arc<Context>, config: &BuilderConfig) -> Result<Self, Diagnostics> {
         let name = "builder";
         let node = NodeConfig {
             host: config.host.or_default(),
@@ -45,7 +45,7 @@ impl Builder {
         };
         let nodes = BTreeMap::from([(name.to_owned(), node)]);
         let hosts = Hosts::known(context, &nodes).map_err(|found| {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             for diagnostic in found.iter() {
                 let host = Config::BUILDER.member(BuilderConfig::HOST);
                 diagnostics.push(diagnostic.clone().at(host));

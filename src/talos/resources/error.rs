@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use host::proto::{Failure, failure::Kind};
-use model::{AttributeName, Path, Problem};
+use model::{AttributeName, Diagnostic, Path};
 use runtime::{
-    diagnostics::{self, HostError, ToProblem, sentence},
+    diagnostics::{self, HostError, ToDiagnostic, sentence},
     executor::Retry,
 };
 use talos_planner::{
@@ -244,16 +244,16 @@ fn builder_place(error: &HostError) -> Path {
     Config::BUILDER.member(if is_host { BuilderConfig::HOST } else { BuilderConfig::IMAGER })
 }
 
-impl ToProblem for ArtifactError {
+impl ToDiagnostic for ArtifactError {
     fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
     }
 
-    fn problem(&self, summary: impl Into<String>) -> Problem {
+    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
         if let Self::Builder(error) = self {
-            return error.problem(summary).at(builder_place(error));
+            return error.diagnostic(summary).at(builder_place(error));
         }
-        Problem::error(summary, sentence(&self.line()))
+        Diagnostic::error(summary, sentence(&self.line()))
             .at(self.place().unwrap_or_default())
             .with_hint(sentence(&self.hint()))
     }
@@ -261,7 +261,7 @@ impl ToProblem for ArtifactError {
 
 #[cfg(test)]
 mod tests {
-    use model::{Attr, Problems};
+    use model::{Attr, Diagnostics};
     use reqwest::StatusCode;
     use talos_planner::{FactoryInputs, Origin, Tagged};
 
@@ -282,7 +282,7 @@ mod tests {
             default_url: Some("https://factory.example".to_owned()),
             server_id: None,
         };
-        Desired::read(&config, &inputs, &mut Problems::default()).expect("a valid configuration")
+        Desired::read(&config, &inputs, &mut Diagnostics::default()).expect("a valid configuration")
     }
 
     fn denied(host: &str) -> ArtifactError {

@@ -1,6 +1,6 @@
 //! What differs between `talos_artifact` and `talos_artifact_copy`.
 
-use model::{Attr, Model, Problems, field::Field};
+use model::{Attr, Diagnostics, Model, field::Field};
 use talos_planner::{Common, Config, CopyConfig, Desired, FactoryInputs, Handle, Observed};
 
 /// The model of either resource type.
@@ -12,7 +12,7 @@ pub(crate) trait Kind: Model {
     fn common_mut(&mut self) -> &mut Common;
 
     /// `None` if the configuration is invalid or not fully known.
-    fn desired(&self, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Desired>;
+    fn desired(&self, inputs: &FactoryInputs, diagnostics: &mut Diagnostics) -> Option<Desired>;
 
     /// Whether this state was imported and not applied yet. Every applied state has a Talos
     /// version.
@@ -48,8 +48,8 @@ impl Kind for Config {
         &mut self.common
     }
 
-    fn desired(&self, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Desired> {
-        Desired::read(self, inputs, problems)
+    fn desired(&self, inputs: &FactoryInputs, diagnostics: &mut Diagnostics) -> Option<Desired> {
+        Desired::read(self, inputs, diagnostics)
     }
 
     fn is_unapplied(&self) -> bool {
@@ -107,8 +107,8 @@ impl Kind for CopyConfig {
         &mut self.common
     }
 
-    fn desired(&self, _inputs: &FactoryInputs, problems: &mut Problems) -> Option<Desired> {
-        Desired::read_copy(self, problems)
+    fn desired(&self, _inputs: &FactoryInputs, diagnostics: &mut Diagnostics) -> Option<Desired> {
+        Desired::read_copy(self, diagnostics)
     }
 
     fn is_unapplied(&self) -> bool {

@@ -21,7 +21,7 @@ mod work;
 
 use std::sync::Arc;
 
-use model::Problems;
+use model::Diagnostics;
 use runtime::session::Session;
 use talos_planner::{Config, CopyConfig};
 use tf_plugin::{
@@ -43,7 +43,7 @@ pub struct Talos(Arc<Shared>);
 
 #[allow(missing_docs, reason = "the methods have the names of those of `Provider`")]
 impl Talos {
-    pub fn validate(config: &TalosConfig, diagnostics: &mut Problems) {
+    pub fn validate(config: &TalosConfig, diagnostics: &mut Diagnostics) {
         services::read(config, diagnostics);
     }
 
@@ -52,7 +52,7 @@ impl Talos {
         &self,
         session: Option<Arc<Session>>,
         config: &TalosConfig,
-        diagnostics: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         self.0.configure(session.map(|session| Context {
             session,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Problems, Schema};
+use model::{Diagnostics, Schema};
 use talos_planner::FactoryInputs;
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
@@ -21,9 +21,9 @@ impl<K: Kind> Resource<K> for TalosArtifact {
         K::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a K) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a K) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             config.desired(&FactoryInputs::default(), &mut diagnostics);
             diagnostics.extend(config.common().timeouts.check());
             diagnostics
@@ -38,7 +38,7 @@ impl<K: Kind> Resource<K> for TalosArtifact {
         Box::pin(async move { lifecycle::plan(&self.0.get(), change).await })
     }
 
-    fn plan_delete(&self, current: Current<K>) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current<K>) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(async move { lifecycle::plan_delete(&self.0.get(), current) })
     }
 

@@ -10,7 +10,7 @@ use formats::{
     endpoint::{Endpoint, has_scheme},
     text::{decode, word},
 };
-use model::{Attr, AttributeName, Problems};
+use model::{Attr, AttributeName, Diagnostics};
 use planning::config::{endpoint::check_base, secret::check_password};
 use proxmox::{Fingerprint, Trust};
 use runtime::{diagnostics::sentence, ssh};
@@ -33,7 +33,7 @@ pub(crate) struct Services {
 }
 
 /// Parses and validates the blocks.
-pub(crate) fn read(config: &TalosConfig, diagnostics: &mut Problems) -> Services {
+pub(crate) fn read(config: &TalosConfig, diagnostics: &mut Diagnostics) -> Services {
     let factory = read_factory(&config.factory.or_default(), diagnostics);
     let registry = read_registry(&config.registry.or_default(), diagnostics);
     Services {
@@ -78,7 +78,7 @@ fn report_invalid(
     block: AttributeName,
     name: AttributeName,
     detail: String,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     diagnostics.error(block.member(name), format!("Invalid {name}"), detail);
 }
@@ -88,7 +88,7 @@ fn file(
     path: &Attr<String>,
     place: AttributeName,
     name: AttributeName,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<String> {
     let path = ssh::at_home(path.as_deref()?);
     input::read(&path, input::TEXT_FILE_BYTES)
@@ -102,7 +102,7 @@ fn file(
 
 fn read_proxmox(
     configured: &Attr<ProxmoxBlock>,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<proxmox::Settings> {
     let (place, block) = (TalosConfig::PROXMOX, configured.or_default());
     let trimmed = |text: String| word(&text).to_owned();
@@ -154,7 +154,7 @@ fn read_proxmox(
     Some(settings)
 }
 
-fn trust(block: &ProxmoxBlock, diagnostics: &mut Problems) -> Trust {
+fn trust(block: &ProxmoxBlock, diagnostics: &mut Diagnostics) -> Trust {
     let place = TalosConfig::PROXMOX;
     let mut fingerprints: Vec<Fingerprint> = Vec::new();
     let given = block.fingerprint.or_default();
@@ -181,7 +181,7 @@ fn trust(block: &ProxmoxBlock, diagnostics: &mut Problems) -> Trust {
     }
 }
 
-fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
+fn read_factory(block: &FactoryBlock, diagnostics: &mut Diagnostics) -> Settings {
     let place = TalosConfig::FACTORY;
     let url = block.url.as_deref().unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(url).unwrap_or_else(|| {
@@ -211,7 +211,7 @@ fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
     }
 }
 
-fn read_registry(block: &RegistryBlock, diagnostics: &mut Problems) -> registry::Settings {
+fn read_registry(block: &RegistryBlock, diagnostics: &mut Diagnostics) -> registry::Settings {
     let place = TalosConfig::REGISTRY;
     let keychain = match block.config_file.as_deref() {
         Some(path) => registry::Keychain::file(ssh::at_home(path)),

@@ -1,7 +1,7 @@
 //! A data source that returns its input.
 
 use futures::future::BoxFuture;
-use model::{Attribute, Block, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, Block, Diagnostic, Diagnostics, Schema, Type, Value};
 use tf_plugin::provider::DataSource;
 
 use crate::fault;
@@ -28,19 +28,19 @@ impl DataSource for Echo {
         }
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             fault(config, "validate");
-            Problems::new()
+            Diagnostics::new()
         })
     }
 
-    fn read(&self, config: Value) -> BoxFuture<'_, (Value, Problems)> {
+    fn read(&self, config: Value) -> BoxFuture<'_, (Value, Diagnostics)> {
         Box::pin(async move {
             fault(&config, "read");
             let mut state = config;
             state.set("echo", state.get("given").clone());
-            let warning = Problem::warning("Echo", "What it is given, it gives.");
+            let warning = Diagnostic::warning("Echo", "What it is given, it gives.");
             (state, warning.into())
         })
     }

@@ -16,7 +16,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use model::{Attribute, AttributeName, Block, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, AttributeName, Block, Diagnostic, Diagnostics, Schema, Type, Value};
 use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 use tokio::sync::watch;
 
@@ -78,18 +78,18 @@ impl Provider for Sample {
         vec![Arc::new(functions::Twice)]
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             match config.get("directory").as_str() {
-                Some("") => Problem::error("No directory", "The name is empty.")
+                Some("") => Diagnostic::error("No directory", "The name is empty.")
                     .at(AttributeName::new("directory"))
                     .into(),
-                _ => Problems::new(),
+                _ => Diagnostics::new(),
             }
         })
     }
 
-    fn configure(&self, config: Value) -> BoxFuture<'_, Problems> {
+    fn configure(&self, config: Value) -> BoxFuture<'_, Diagnostics> {
         Box::pin(async move {
             fault(&config, "configure");
             tracing::info!(has_token = !config.get("token").is_null(), "configured");
@@ -97,7 +97,7 @@ impl Provider for Sample {
             *self.0.directory.write().unwrap_or_else(PoisonError::into_inner) = directory;
             let panics = config.get("act").as_str() == Some("panic in stop");
             self.0.panics_in_stop.store(panics, Ordering::Relaxed);
-            Problems::new()
+            Diagnostics::new()
         })
     }
 

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use futures::future::BoxFuture;
 use model::{
-    Attribute, AttributeName, Block, NestedBlock, Nesting, Object, Path, Problem, Problems, Schema,
-    Type, Value, json,
+    Attribute, AttributeName, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Object, Path,
+    Schema, Type, Value, json,
 };
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
@@ -17,16 +17,16 @@ pub(crate) struct Thing(pub(crate) Arc<Shared>);
 const COMPUTED: [&str; 3] = ["id", "size", "members"];
 
 impl Thing {
-    fn path(&self, state: &Value) -> Result<PathBuf, Problems> {
+    fn path(&self, state: &Value) -> Result<PathBuf, Diagnostics> {
         let directory = self.0.directory();
         match (directory, state.get("name").as_str()) {
             (Some(directory), Some(name)) => Ok(directory.join(name)),
-            _ => Err(Problem::error("No directory", "It is not known where things lie.").into()),
+            _ => Err(Diagnostic::error("No directory", "It is not known where things lie.").into()),
         }
     }
 
     /// Writes the planned attributes to the file.
-    fn write(&self, change: &Change) -> Result<Value, Problems> {
+    fn write(&self, change: &Change) -> Result<Value, Diagnostics> {
         let mut state = change.planned.clone();
         state.set("id", state.get("name").clone());
         let labels = state.get("labels").as_map().map_or(0, BTreeMap::len);
@@ -39,7 +39,7 @@ impl Thing {
         let path = self.path(&state)?;
         let text = json::to_json(&state).to_string();
         std::fs::write(&path, text)
-            .map_err(|error| Problem::error("Cannot write", error.to_string()))?;
+            .map_err(|error| Diagnostic::error("Cannot write", error.to_string()))?;
         tracing::debug!(path = %path.display(), "written");
         Ok(state)
     }
@@ -50,7 +50,7 @@ impl Thing {
                 identity: identity(&state),
                 state,
                 private: private(change),
-                diagnostics: Problems::new(),
+                diagnostics: Diagnostics::new(),
             },
             Err(diagnostics) => Outcome::unchanged(
                 Current {
@@ -168,17 +168,17 @@ impl Resource for Thing {
         Some(Identity { version: 0, attributes: vec![("name", "Name of the file.".to_owned())] })
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             fault(config, "validate");
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             if config.get("name").as_str() == Some("") {
-                let error = Problem::error("No name", "The name is empty.");
+                let error = Diagnostic::error("No name", "The name is empty.");
                 diagnostics.push(error.at(AttributeName::new("name")));
             }
             for (label, text) in config.get("labels").as_map().into_iter().flatten() {
                 if text.as_str() == Some("") {
-                    let error = Problem::error("No label", "The label is empty.");
+                    let error = Diagnostic::error("No label", "The label is empty.");
                     diagnostics.push(error.at(AttributeName::new("labels").key(label)));
                 }
             }
@@ -190,11 +190,11 @@ impl Resource for Thing {
         &self,
         version: i64,
         raw: serde_json::Value,
-    ) -> BoxFuture<'_, Result<Value, Problems>> {
+    ) -> BoxFuture<'_, Result<Value, Diagnostics>> {
         Box::pin(async move {
             assert!(version != 1, "asked for in upgrade");
             let mut state = json::from_json(&raw, &schema().block.ty())
-                .map_err(|error| Problem::error("Cannot be read", error))?;
+                .map_err(|error| Diagnostic::error("Cannot be read", error))?;
             // Schema version 2 had `title` instead of `name`.
             state.set("name", Value::optional_string(raw["title"].as_str()));
             Ok(state)
@@ -205,7 +205,7 @@ impl Resource for Thing {
         Box::pin(async move {
             fault(&current.state, "read");
             let Ok(path) = self.path(&current.state) else {
-                return Outcome::unchanged(current, Problems::new());
+                return Outcome::unchanged(current, Diagnostics::new());
             };
             let text = match std::fs::read(path) {
                 Ok(text) => text,
@@ -214,11 +214,11 @@ impl Resource for Thing {
                         state: Value::Null,
                         private: Vec::new(),
                         identity: Value::Null,
-                        diagnostics: Problems::new(),
+                        diagnostics: Diagnostics::new(),
                     };
                 }
                 Err(error) => {
-                    let error = Problem::error("Cannot read", error.to_string());
+                    let error = Diagnostic::error("Cannot read", error.to_string());
                     return Outcome::unchanged(current, error.into());
                 }
             };
@@ -227,10 +227,10 @@ impl Resource for Thing {
                     identity: identity(&state),
                     state,
                     private: current.private,
-                    diagnostics: Problems::new(),
+                    diagnostics: Diagnostics::new(),
                 },
                 Err(error) => {
-                    Outcome::unchanged(current, Problem::error("Cannot read", error).into())
+                    Outcome::unchanged(current, Diagnostic::error("Cannot read", error).into())
                 }
             }
         })
@@ -250,9 +250,9 @@ impl Resource for Thing {
             if planned.get("ratio").is_null() {
                 planned.set("ratio", Value::unknown());
             }
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             if change.config.get("act").as_str() == Some("refuse") {
-                let error = Problem::error("Refused", "That is asked for.");
+                let error = Diagnostic::error("Refused", "That is asked for.");
                 diagnostics.push(error.at(AttributeName::new("act")));
             }
             let mut changed = planned.clone();
@@ -267,14 +267,14 @@ impl Resource for Thing {
         })
     }
 
-    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(async move {
             fault(&current.state, "plan_delete");
             let diagnostics = match current.state.get("act").as_str() {
-                Some("keep") => {
-                    Problem::error("Kept", "It is protected.").at(AttributeName::new("act")).into()
-                }
-                _ => Problems::new(),
+                Some("keep") => Diagnostic::error("Kept", "It is protected.")
+                    .at(AttributeName::new("act"))
+                    .into(),
+                _ => Diagnostics::new(),
             };
             (current.private, diagnostics)
         })
@@ -315,14 +315,14 @@ impl Resource for Thing {
                         io::ErrorKind::NotFound => Ok(()),
                         _ => Err(error),
                     })
-                    .map_err(|error| Problem::error("Cannot remove", error.to_string()).into())
+                    .map_err(|error| Diagnostic::error("Cannot remove", error.to_string()).into())
             });
             match removed {
                 Ok(()) => Outcome {
                     state: Value::Null,
                     private: Vec::new(),
                     identity: Value::Null,
-                    diagnostics: Problems::new(),
+                    diagnostics: Diagnostics::new(),
                 },
                 Err(diagnostics) => Outcome::unchanged(current, diagnostics),
             }
@@ -342,7 +342,7 @@ impl Resource for Thing {
                 identity: identity(&state),
                 private: vec![1, 0],
                 state,
-                diagnostics: Problems::new(),
+                diagnostics: Diagnostics::new(),
             }
         })
     }

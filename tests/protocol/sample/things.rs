@@ -1,7 +1,7 @@
 //! A list resource that returns the things named in its configuration.
 
 use futures::future::BoxFuture;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value};
 use tf_plugin::provider::{ListResource, Listed};
 
 use crate::fault;
@@ -28,19 +28,19 @@ impl ListResource for Things {
         }
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             match config.get("names").as_list() {
-                Some([]) => Problem::error("No names", "The list is empty.").into(),
-                _ => Problems::new(),
+                Some([]) => Diagnostic::error("No names", "The list is empty.").into(),
+                _ => Diagnostics::new(),
             }
         })
     }
 
-    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Problems)> {
+    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Diagnostics)> {
         Box::pin(async move {
             fault(&config, "list");
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             if config.get("act").as_str() == Some("warn") {
                 diagnostics.warning(Path::NONE, "Skipped", "One thing is unreadable.");
             }

@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use futures::future::BoxFuture;
-use model::{Attribute, AttributeName, Block, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, AttributeName, Block, Diagnostic, Diagnostics, Schema, Type, Value};
 use tf_plugin::provider::{Action, Progress};
 
 use crate::{Shared, fault};
@@ -32,26 +32,26 @@ impl Action for Touch {
         }
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             match config.get("name").as_str() {
-                Some("") => {
-                    Problem::error("No name", "It is empty.").at(AttributeName::new("name")).into()
-                }
-                _ => Problems::new(),
+                Some("") => Diagnostic::error("No name", "It is empty.")
+                    .at(AttributeName::new("name"))
+                    .into(),
+                _ => Diagnostics::new(),
             }
         })
     }
 
-    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             fault(config, "plan");
             let name = config.get("name").as_str().unwrap_or("an unknown file");
-            Problem::warning("A file is written", format!("It is {name}.")).into()
+            Diagnostic::warning("A file is written", format!("It is {name}.")).into()
         })
     }
 
-    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Problems> {
+    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let name = config.get("name").as_str().unwrap_or_default();
             progress.report(format!("writing {name}"));
@@ -60,15 +60,15 @@ impl Action for Touch {
                 let mut stopped = self.0.stopped.subscribe();
                 // The sender is not dropped while the provider lives.
                 let _ = stopped.wait_for(|stopped| *stopped).await;
-                return Problem::error("Canceled", "Nothing was written.").into();
+                return Diagnostic::error("Canceled", "Nothing was written.").into();
             }
             let path = self.0.directory().unwrap_or_default().join(name);
             let text = format!("has a secret: {}", !config.get("secret").is_null());
             match fs::write(path, text) {
                 Ok(()) => progress.report("written"),
-                Err(error) => return Problem::error("Cannot write", error.to_string()).into(),
+                Err(error) => return Diagnostic::error("Cannot write", error.to_string()).into(),
             }
-            Problems::new()
+            Diagnostics::new()
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Problems, Value};
+use model::{Diagnostics, Value};
 use tf_plugin::provider::{Change, Resource};
 
 use super::{
@@ -58,7 +58,7 @@ impl Plan {
         )
     }
 
-    fn report(&mut self, address: &str, diagnostics: &Problems) -> Result<(), ApplyError> {
+    fn report(&mut self, address: &str, diagnostics: &Diagnostics) -> Result<(), ApplyError> {
         errors(diagnostics).map_err(|error| error.at(address))?;
         for found in diagnostics.iter() {
             self.warnings.entry(address.to_owned()).or_default().extend([
@@ -87,7 +87,7 @@ pub(super) async fn change(
     address: &str,
     prior: Option<&Object>,
     config: Value,
-) -> (Change, Problems) {
+) -> (Change, Diagnostics) {
     let (prior, private) = prior.map_or_else(
         || (Value::Null, Vec::new()),
         |object| (object.values.clone(), object.private.clone()),

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use model::{Problems, Severity, Value};
+use model::{Diagnostics, Severity, Value};
 use planner::{
     host::rendered_file::sha256,
     release::{
@@ -69,7 +69,7 @@ fn archives() -> &'static PathBuf {
 }
 
 /// Fails with the error diagnostics, one per line.
-pub(crate) fn errors(diagnostics: &Problems) -> Result<(), ApplyError> {
+pub(crate) fn errors(diagnostics: &Diagnostics) -> Result<(), ApplyError> {
     let errors = diagnostics.iter();
     let errors = errors.filter(|found| found.severity == Severity::Error);
     let errors: Vec<String> =

@@ -5,7 +5,7 @@ mod kinds;
 mod places;
 
 use kinds::Kind;
-use model::Problems;
+use model::Diagnostics;
 use places::{Place, RECIPIENT};
 
 fn places_of(kinds: &[Kind]) -> Vec<Place> {
@@ -15,8 +15,8 @@ fn places_of(kinds: &[Kind]) -> Vec<Place> {
     places
 }
 
-fn text(problems: &Problems) -> String {
-    let lines = problems.iter().map(|found| format!("{}: {}", found.summary, found.detail()));
+fn text(diagnostics: &Diagnostics) -> String {
+    let lines = diagnostics.iter().map(|found| format!("{}: {}", found.summary, found.detail()));
     lines.collect::<Vec<_>>().join("\n")
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Block, Mode, Problems, Type, Value};
+use model::{Block, Diagnostics, Mode, Type, Value};
 use provider::EtcdProvider;
 use serde_json::{Value as Json, json};
 use tf_plugin::provider::{Action, Change, DataSource, ListResource, Provider as _, Resource};
@@ -147,7 +147,7 @@ impl Place {
 
     /// What a run reports that changes the value from `prior`, or else creates the resource. The
     /// provider is not configured, so it contacts nothing.
-    pub(super) async fn report(&self, prior: Option<&str>, text: &str) -> Problems {
+    pub(super) async fn report(&self, prior: Option<&str>, text: &str) -> Diagnostics {
         let config = literal(&self.config, text);
         match &self.owner {
             Owner::Provider => EtcdProvider::new().validate(&config).await,
@@ -155,12 +155,12 @@ impl Place {
             Owner::List(list) => list.validate(&config).await,
             Owner::Action(action) => action.validate(&config).await,
             Owner::Resource(resource) => {
-                let mut problems = resource.validate(&config).await;
+                let mut diagnostics = resource.validate(&config).await;
                 let prior = prior.map_or(Value::Null, |prior| literal(&self.config, prior));
                 let (planned, private) = (config.clone(), Vec::new());
                 let change = Change { prior, planned, config, private, identity: Value::Null };
-                problems.extend(resource.plan(change).await.diagnostics);
-                problems
+                diagnostics.extend(resource.plan(change).await.diagnostics);
+                diagnostics
             }
         }
     }

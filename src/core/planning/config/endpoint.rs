@@ -5,20 +5,20 @@ use formats::{
     endpoint::{Endpoint, InvalidUrl},
     text::word,
 };
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 const SUMMARY: &str = "Invalid URL";
 
 /// Refuses what no release has accepted as the endpoint of a service.
-pub fn check_form(place: impl Into<Path>, url: &str, problems: &mut Problems) {
+pub fn check_form(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnostics) {
     if let Err(why @ (InvalidUrl::Start | InvalidUrl::Whitespace)) = Endpoint::parse(word(url)) {
         let detail = format!("{url:?} is not a valid URL: {why}.");
-        problems.error(place, SUMMARY, detail).hint("Use the form https://minio.example:9000.");
+        diagnostics.error(place, SUMMARY, detail).hint("Use the form https://minio.example:9000.");
     }
 }
 
 /// Reports a URL to which no path can be appended.
-pub fn check_base(place: impl Into<Path>, url: &str, problems: &mut Problems) {
+pub fn check_base(place: impl Into<Path>, url: &str, diagnostics: &mut Diagnostics) {
     let why = match Endpoint::parse(url) {
         Ok(url) if url.rest.contains(['?', '#']) => "it has a query or a fragment".to_owned(),
         Ok(_) => return,
@@ -26,5 +26,5 @@ pub fn check_base(place: impl Into<Path>, url: &str, problems: &mut Problems) {
     };
     // The user and the query may contain a secret.
     let shown = url.rsplit('@').next().and_then(|rest| rest.split('?').next()).unwrap_or_default();
-    problems.error_if_new(place, SUMMARY, format!("{shown:?} is not a valid URL: {why}."));
+    diagnostics.error_if_new(place, SUMMARY, format!("{shown:?} is not a valid URL: {why}."));
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use formats::name::NodeKey;
-use model::{AttributeName, Path, Problems};
+use model::{AttributeName, Diagnostics, Path};
 
 use crate::config::address;
 
@@ -66,7 +66,7 @@ pub struct Node {
 /// Resolves the addresses of all nodes; problems are reported at `nodes`.
 pub fn resolve(
     entries: &BTreeMap<String, NodeConfig>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> BTreeMap<NodeKey, Node> {
     let mut nodes = BTreeMap::new();
     let mut hosts: BTreeMap<IpAddr, &str> = BTreeMap::new();
@@ -76,7 +76,7 @@ pub fn resolve(
         let parsed = match NodeKey::parse(key) {
             Ok(parsed) => parsed,
             Err(error) => {
-                problems.error(
+                diagnostics.error(
                     NODES.key(key),
                     "Invalid node key",
                     format!(
@@ -88,11 +88,11 @@ pub fn resolve(
                 continue;
             }
         };
-        let Some(address) = address_of(key, config, problems) else {
+        let Some(address) = address_of(key, config, diagnostics) else {
             continue;
         };
         if let Some(other) = hosts.insert(address, key) {
-            problems.error(
+            diagnostics.error(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
@@ -104,7 +104,7 @@ pub fn resolve(
         }
         let way = (&config.host, config.port.unwrap_or(22), &config.ssh_profile);
         if let Some(other) = ways.insert(way, key) {
-            problems.error(
+            diagnostics.error(
                 NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
@@ -115,10 +115,10 @@ pub fn resolve(
             );
             continue;
         }
-        check_names(key, config, problems);
+        check_names(key, config, diagnostics);
         let advertise = config.advertise.clone().unwrap_or_else(|| address.to_string());
         if let Some(other) = advertised.insert(advertise.clone(), key) {
-            problems.error(
+            diagnostics.error(
                 NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Two nodes under one name",
                 format!(
@@ -139,7 +139,7 @@ pub fn resolve(
     nodes
 }
 
-fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option<IpAddr> {
+fn address_of(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) -> Option<IpAddr> {
     let (text, member) = match &config.address {
         Some(address) => (address, NodeConfig::ADDRESS),
         None => (&config.host, NodeConfig::HOST),
@@ -157,11 +157,11 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
                  \"…\" to node \"{key}\"."
             )
         };
-        problems.error(NodeConfig::path(key, member), "An IP address is needed", detail);
+        diagnostics.error(NodeConfig::path(key, member), "An IP address is needed", detail);
         return None;
     };
     if let Some(why) = address::unusable(parsed) {
-        problems.error(
+        diagnostics.error(
             NodeConfig::path(key, member),
             "Members cannot reach this address",
             format!("{parsed} {why}. {}", unreachable_hint(config, member)),
@@ -186,10 +186,10 @@ fn unreachable_hint(config: &NodeConfig, member: AttributeName) -> String {
 }
 
 /// Names are used in URLs, comma-separated lists and certificates.
-fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
-    check_name(NodeConfig::path(key, NodeConfig::HOST), "Invalid host", &config.host, problems);
+fn check_names(key: &str, config: &NodeConfig, diagnostics: &mut Diagnostics) {
+    check_name(NodeConfig::path(key, NodeConfig::HOST), "Invalid host", &config.host, diagnostics);
     if config.port.is_some_and(|port| !(1..=65_535).contains(&port)) {
-        problems.error(
+        diagnostics.error(
             NodeConfig::path(key, NodeConfig::PORT),
             "Invalid port",
             "The SSH port is a number from 1 to 65535.",
@@ -200,32 +200,32 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
             NodeConfig::path(key, NodeConfig::ADVERTISE),
             "Invalid name",
             advertise,
-            problems,
+            diagnostics,
         );
         if let Some(why) = advertise.parse().ok().and_then(address::unusable) {
-            problems.error(
+            diagnostics.error(
                 NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Members cannot reach this address",
                 format!("{advertise} {why}, and it is the advertised address."),
             );
         }
     }
-    check_sans(&NodeConfig::path(key, NodeConfig::SERVER_SANS), &config.server_sans, problems);
+    check_sans(&NodeConfig::path(key, NodeConfig::SERVER_SANS), &config.server_sans, diagnostics);
 }
 
 /// Names for server certificates.
-pub fn check_sans(place: &Path, sans: &[String], problems: &mut Problems) {
+pub fn check_sans(place: &Path, sans: &[String], diagnostics: &mut Diagnostics) {
     for san in sans {
         let name = san.strip_prefix("*.").filter(|name| address::is_name(name)).unwrap_or(san);
-        check_name(place.clone(), "Invalid name for a certificate", name, problems);
+        check_name(place.clone(), "Invalid name for a certificate", name, diagnostics);
     }
 }
 
-fn check_name(place: Path, summary: &str, text: &str, problems: &mut Problems) {
+fn check_name(place: Path, summary: &str, text: &str, diagnostics: &mut Diagnostics) {
     if !address::is_name(text) {
-        problems.error(place, summary, address::invalid(text));
+        diagnostics.error(place, summary, address::invalid(text));
     } else if address::is_mistyped(text) {
-        problems.error_if_new(place, summary, address::mistyped(text));
+        diagnostics.error_if_new(place, summary, address::mistyped(text));
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use model::{Path, Problem, Problems, Type, Value, field::Field};
+use model::{Diagnostic, Diagnostics, Path, Type, Value, field::Field};
 
 pub use super::node::NODES;
 use super::{
@@ -52,7 +52,7 @@ impl Field for Nodes {
 
     /// Reports nothing, because an invalid node does not stop the other checks. See
     /// [`Nodes::check`].
-    fn decode(value: &Value, _problems: &mut Problems) -> Self {
+    fn decode(value: &Value, _diagnostics: &mut Diagnostics) -> Self {
         Self::of(value)
     }
 
@@ -92,7 +92,7 @@ impl From<BTreeMap<String, NodeConfig>> for Nodes {
 
 impl Nodes {
     fn of(value: &Value) -> Self {
-        read(value, &mut Problems::new())
+        read(value, &mut Diagnostics::new())
     }
 
     pub fn unknown() -> Self {
@@ -104,10 +104,10 @@ impl Nodes {
     }
 
     /// Reports what is invalid, which includes a null value.
-    pub fn check(&self) -> Problems {
-        let mut problems = Problems::new();
-        read(&self.value, &mut problems);
-        problems
+    pub fn check(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        read(&self.value, &mut diagnostics);
+        diagnostics
     }
 
     /// Whether both mean the same, in whatever form they are written.
@@ -201,7 +201,7 @@ fn encode(node: &NodeConfig) -> Value {
 }
 
 /// Reads the attribute; what is wrong is reported at its place.
-fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
+fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
     let place = Path::from(NODES);
     let mut nodes = Nodes { value: value.clone(), ..Nodes::default() };
     if value.is_unknown() {
@@ -211,7 +211,7 @@ fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
     let Some(entries) = value.as_map() else {
         let detail =
             "nodes must be a map of objects, such as { \"1\" = { host = \"10.0.1.10\" } }.";
-        diagnostics.push(Problem::error("Wrong type", detail).at(place));
+        diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
         return nodes;
     };
     for (key, entry) in entries {
@@ -223,7 +223,7 @@ fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
         let Some(members) = entry.as_map() else {
             let detail =
                 format!("Node \"{key}\" must be an object, such as {{ host = \"10.0.1.10\" }}.");
-            diagnostics.push(Problem::error("Wrong type", detail).at(place));
+            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
             continue;
         };
         match node(key, members, &place, diagnostics) {
@@ -242,7 +242,7 @@ fn node(
     key: &str,
     members: &BTreeMap<String, Value>,
     place: &Path,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<NodeConfig> {
     let mut config = NodeConfig::default();
     let mut is_known = true;
@@ -250,7 +250,7 @@ fn node(
     for (name, value) in members {
         let Some((_, expected)) = MEMBERS.iter().find(|(known, _)| known == name) else {
             diagnostics.push(
-                Problem::error(
+                Diagnostic::error(
                     format!("Unknown attribute \"{name}\" in node \"{key}\""),
                     format!("A node supports these attributes: {}.{}", member_names(), near(name)),
                 )
@@ -268,14 +268,14 @@ fn node(
         }
         if !set(&mut config, name, value) {
             let detail = format!("{name} of node \"{key}\" must be a {expected}.");
-            diagnostics.push(Problem::error("Wrong type", detail).at(place.clone()));
+            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place.clone()));
         }
     }
     if !has_host {
         let detail = format!(
             "Node \"{key}\" has no host. Set host to the name or address that SSH connects to."
         );
-        diagnostics.push(Problem::error("Node without host", detail).at(place.clone()));
+        diagnostics.push(Diagnostic::error("Node without host", detail).at(place.clone()));
     }
     is_known.then_some(config)
 }
@@ -366,7 +366,7 @@ mod tests {
     }
 
     fn summaries(value: &Value) -> Vec<String> {
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         read(value, &mut diagnostics);
         diagnostics.iter().map(|diagnostic| diagnostic.summary.clone()).collect()
     }
@@ -388,7 +388,7 @@ mod tests {
     fn reports_what_core_would_drop() {
         let misspelt =
             one(vec![("host", Value::string("h")), ("adress", Value::string("1.2.3.4"))]);
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         read(&misspelt, &mut diagnostics);
         let diagnostic = diagnostics.iter().next().expect("one error");
         assert!(diagnostic.detail().contains("Did you mean address?"), "{}", diagnostic.detail());
@@ -421,7 +421,7 @@ mod tests {
 
     #[test]
     fn unknown_values_are_not_errors() {
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         let nodes = read(&one(vec![("host", Value::unknown())]), &mut diagnostics);
         assert!(nodes.is_unknown && !diagnostics.has_errors());
         assert!(read(&Value::unknown(), &mut diagnostics).is_unknown);

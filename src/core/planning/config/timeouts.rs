@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use model::{Attr, AttributeName, Model, Problems};
+use model::{Attr, AttributeName, Diagnostics, Model};
 
 use super::duration::{milliseconds, spelling};
 
@@ -78,9 +78,9 @@ impl Timeouts {
     }
 
     /// Reports timeouts that are not positive durations.
-    pub fn check(&self) -> Problems {
+    pub fn check(&self) -> Diagnostics {
         use Operation::{Create, Delete, Read, Update};
-        let mut problems = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         for operation in [Create, Read, Update, Delete] {
             let (name, minutes) = operation.attribute();
             if let Some(text) = self.configured(operation).filter(|text| positive(text).is_none()) {
@@ -88,10 +88,10 @@ impl Timeouts {
                     "\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".{}",
                     spelling(text)
                 );
-                problems.error(Self::TIMEOUTS.member(name), "Invalid timeout", cause);
+                diagnostics.error(Self::TIMEOUTS.member(name), "Invalid timeout", cause);
             }
         }
-        problems
+        diagnostics
     }
 }
 

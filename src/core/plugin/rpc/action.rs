@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use model::{Problem, Problems, Value};
+use model::{Diagnostic, Diagnostics, Value};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::{Entry, Events, Rpc, decode_config, unknown_type};
@@ -22,7 +22,7 @@ fn prepare(
     rpc: &Rpc,
     name: &str,
     config: Option<&DynamicValue>,
-) -> Result<(Arc<dyn Action>, Value), Problems> {
+) -> Result<(Arc<dyn Action>, Value), Diagnostics> {
     let entry = rpc.catalog.actions.get(name);
     let Entry { object, ty, .. } = entry.ok_or_else(|| unknown_type(name))?;
     Ok((Arc::clone(object), decode_config(config, ty)?))
@@ -84,7 +84,7 @@ pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events
         .map(|message| event::Type::Progress(event::Progress { message: printable(&message) }));
     let completion = stream::once(async move {
         let diagnostics = task.await.unwrap_or_else(|error| {
-            Problem::error("The action was aborted", error.to_string()).into()
+            Diagnostic::error("The action was aborted", error.to_string()).into()
         });
         event::Type::Completed(event::Completed { diagnostics: to_wire::diagnostics(diagnostics) })
     });

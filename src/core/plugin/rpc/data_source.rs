@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Problems, Value};
+use model::{Diagnostics, Value};
 
 use super::{
     Work,
@@ -20,7 +20,7 @@ pub(super) struct Call<'a> {
 }
 
 impl Call<'_> {
-    fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Problems> {
+    fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Diagnostics> {
         let found = self.sources.get(&self.type_name).cloned();
         let entry = found.ok_or_else(|| unknown_type(&self.type_name))?;
         Ok((decode_config(self.config.as_ref(), &entry.ty)?, entry))

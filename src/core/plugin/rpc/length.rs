@@ -1,12 +1,12 @@
 //! The limit on the length of the collections in a configuration.
 
-use model::{Problem, Problems, Segment, Value};
+use model::{Diagnostic, Diagnostics, Segment, Value};
 
 /// The most elements in one list, set or map, and the most blocks of one type.
 const MAX_ELEMENTS: usize = 10_000;
 
 /// Refuses a configuration with a longer collection at any depth.
-pub(super) fn check(config: &Value) -> Result<(), Problems> {
+pub(super) fn check(config: &Value) -> Result<(), Diagnostics> {
     for (name, value) in config.as_map().into_iter().flatten() {
         let length = longest(value);
         if length > MAX_ELEMENTS {
@@ -14,7 +14,7 @@ pub(super) fn check(config: &Value) -> Result<(), Problems> {
                 "{name} contains a collection of {length} elements, but the limit is \
                  {MAX_ELEMENTS}. Check the expression that generates it."
             );
-            let error = Problem::error("Too many elements", detail);
+            let error = Diagnostic::error("Too many elements", detail);
             return Err(error.at(Segment::Name(name.clone())).into());
         }
     }

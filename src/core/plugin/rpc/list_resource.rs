@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Path, Problem, Problems, Value};
+use model::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{Rpc, catalog::Entry, decode_config, resource, unknown_type};
 use crate::{
@@ -20,7 +20,7 @@ fn prepare(
     rpc: &Rpc,
     type_name: &str,
     config: Option<&DynamicValue>,
-) -> Result<(Value, Arc<dyn ListResource>), Problems> {
+) -> Result<(Value, Arc<dyn ListResource>), Diagnostics> {
     let found = rpc.catalog.list_resources.get(type_name);
     let entry = found.ok_or_else(|| unknown_type(type_name))?;
     Ok((decode_config(config, &entry.ty)?, Arc::clone(&entry.object)))
@@ -48,13 +48,13 @@ pub(super) async fn list(rpc: &Rpc, request: Request) -> Vec<Event> {
     first.into_iter().chain(results).collect()
 }
 
-async fn results(rpc: &Rpc, request: &Request) -> Result<(Vec<Event>, Problems), Problems> {
+async fn results(rpc: &Rpc, request: &Request) -> Result<(Vec<Event>, Diagnostics), Diagnostics> {
     let type_name = &request.type_name;
     let (config, object) = prepare(rpc, type_name, request.config.as_ref())?;
     let entry = resource::find(rpc, type_name)?;
     if config.is_null() {
         let detail = format!("Add a config block to the list block of {type_name}.");
-        return Err(Problem::error("Missing config block", detail).into());
+        return Err(Diagnostic::error("Missing config block", detail).into());
     }
     let work = async move { Ok(object.list(config).await) };
     let (mut found, mut diagnostics) = rpc.work.run("ListResource", type_name, work, Err).await?;
@@ -76,7 +76,7 @@ async fn results(rpc: &Rpc, request: &Request) -> Result<(Vec<Event>, Problems),
 }
 
 fn event(entry: &Entry<dyn Resource>, listed: Listed, includes_state: bool) -> Event {
-    let mut defects = Problems::new();
+    let mut defects = Diagnostics::new();
     let identity = entry.write_identity(&Value::Null, listed.identity, &mut defects);
     let resource_object = includes_state.then(|| {
         let (state, defect) = entry.write_state(listed.state);

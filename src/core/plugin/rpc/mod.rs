@@ -17,7 +17,7 @@ mod work;
 use std::{pin::Pin, sync::Arc};
 
 use futures::Stream;
-use model::{Path, Problem, Problems, Type, Value};
+use model::{Diagnostic, Diagnostics, Path, Type, Value};
 use tonic::{Request, Response, Status};
 
 use crate::{
@@ -60,7 +60,7 @@ impl Rpc {
 }
 
 /// Decodes a value from Core. This fails only if the two sides disagree about the schema.
-fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
+fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
     let Some(value) = value else {
         return Ok(Value::Null);
     };
@@ -70,7 +70,7 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
         msgpack::decode(&value.msgpack, ty).map_err(|error| error.to_string())
     };
     decoded.map_err(|error| {
-        Problem::error(
+        Diagnostic::error(
             "A value does not match the provider's schema",
             format!(
                 "{error}. The CLI is using a different schema than this provider. Run init again."
@@ -82,16 +82,16 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
 
 /// Like [`decode`], and applies the limits of a configuration. A state has none, so that it can
 /// always be read.
-fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
+fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
     let config = decode(value, ty)?;
     length::check(&config)?;
     Ok(config)
 }
 
 /// Encodes a value, and reports any part of it that does not conform to the schema.
-fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Problems) {
+fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
     let invalid_paths = fit(&mut value, ty);
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     if !invalid_paths.is_empty() {
         diagnostics.error(
             Path::NONE,
@@ -107,8 +107,8 @@ fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Problems) {
     (value, diagnostics)
 }
 
-fn unknown_type(name: &str) -> Problems {
-    Problem::error("Unknown type", format!("This provider does not support {name}.")).into()
+fn unknown_type(name: &str) -> Diagnostics {
+    Diagnostic::error("Unknown type", format!("This provider does not support {name}.")).into()
 }
 
 #[tonic::async_trait]
@@ -234,7 +234,7 @@ impl Service for Rpc {
         request: Request<wire::move_resource_state::Request>,
     ) -> Answer<wire::move_resource_state::Response> {
         let request = request.into_inner();
-        let diagnostics: Problems = Problem::error(
+        let diagnostics: Diagnostics = Diagnostic::error(
             "Cannot move the resource state",
             format!(
                 "{} does not support moving state from {}.",

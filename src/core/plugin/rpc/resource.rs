@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Problem, Problems, Severity, Type, Value, json};
+use model::{Diagnostic, Diagnostics, Severity, Type, Value, json};
 use tracing::Instrument as _;
 
 use super::{Rpc, catalog::Entry, decode, decode_config, encode, unknown_type};
@@ -15,7 +15,7 @@ use crate::{
 
 type ResourceEntry = Arc<Entry<dyn Resource>>;
 
-pub(super) fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Problems> {
+pub(super) fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Diagnostics> {
     let found = rpc.catalog.resources.get(name).cloned();
     found.ok_or_else(|| unknown_type(name))
 }
@@ -25,7 +25,7 @@ impl Entry<dyn Resource> {
         self.identity.as_ref().map(|(_, ty)| ty)
     }
 
-    fn read_identity(&self, data: Option<&ResourceIdentityData>) -> Result<Value, Problems> {
+    fn read_identity(&self, data: Option<&ResourceIdentityData>) -> Result<Value, Diagnostics> {
         match (self.identity_type(), data) {
             (Some(ty), Some(data)) => decode(data.identity_data.as_ref(), ty),
             _ => Ok(Value::Null),
@@ -38,7 +38,7 @@ impl Entry<dyn Resource> {
         &self,
         before: &Value,
         after: Value,
-        diagnostics: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<ResourceIdentityData> {
         let ty = self.identity_type()?;
         let is_settled = !before.is_null() && before.is_wholly_known();
@@ -58,7 +58,7 @@ impl Entry<dyn Resource> {
     }
 
     /// Encodes a plan or state, with its write-only values set to null.
-    pub(super) fn write_state(&self, mut state: Value) -> (DynamicValue, Problems) {
+    pub(super) fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
         self.schema.block.nullify_write_only(&mut state);
         encode(state, &self.ty)
     }
@@ -76,11 +76,11 @@ pub(super) async fn validate(
             let capable = request
                 .client_capabilities
                 .is_some_and(|capabilities| capabilities.write_only_attributes_allowed);
-            let mut all = Problems::new();
+            let mut all = Diagnostics::new();
             if !capable {
                 for path in entry.schema.block.write_only_values(&config) {
                     all.push(
-                        Problem::error(
+                        Diagnostic::error(
                             format!("{path} requires a newer CLI"),
                             "Write-only attributes require Terraform 1.11 or OpenTofu 1.11, or \
                              later.",
@@ -120,10 +120,10 @@ pub(super) async fn upgrade(
 async fn upgraded(
     rpc: &Rpc,
     request: &wire::upgrade_resource_state::Request,
-) -> Result<(Value, ResourceEntry), Problems> {
+) -> Result<(Value, ResourceEntry), Diagnostics> {
     let entry = find(rpc, &request.type_name)?;
-    let unreadable = |reason: String| -> Problems {
-        Problem::error(format!("Cannot read the state of {}", request.type_name), reason).into()
+    let unreadable = |reason: String| -> Diagnostics {
+        Diagnostic::error(format!("Cannot read the state of {}", request.type_name), reason).into()
     };
     let raw = request.raw_state.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
     if raw.is_empty() {
@@ -146,14 +146,14 @@ pub(super) fn upgrade_identity(
 ) -> wire::upgrade_resource_identity::Response {
     let upgraded = find(rpc, &request.type_name).and_then(|entry| {
         let raw = request.raw_identity.as_ref().map(|raw| raw.json.as_slice()).unwrap_or_default();
-        let unreadable = |reason: String| -> Problems {
-            Problem::error("Cannot read the resource identity", reason).into()
+        let unreadable = |reason: String| -> Diagnostics {
+            Diagnostic::error("Cannot read the resource identity", reason).into()
         };
         let ty = entry
             .identity_type()
             .ok_or_else(|| unreadable("This resource type has no identity.".to_owned()))?;
         let value = json::from_slice(raw, ty).map_err(unreadable)?;
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         Ok((entry.write_identity(&Value::Null, value, &mut diagnostics), diagnostics))
     });
     let (upgraded_identity, diagnostics) =
@@ -348,7 +348,7 @@ pub(super) async fn apply(
     let work = async move { work.instrument(tracing::info_span!("apply", subject)).await };
     let failed = |failed| Outcome::unchanged(before.clone(), failed);
     let outcome = rpc.work.run("ApplyResourceChange", &request.type_name, work, failed).await;
-    let mut defects = Problems::new();
+    let mut defects = Diagnostics::new();
     let new_identity = if outcome.state.is_null() {
         None
     } else {
@@ -373,9 +373,9 @@ pub(super) async fn apply(
 
 /// Merges the warnings into the first, so that a destroy lists what it has left behind in one
 /// place.
-fn with_one_warning(problems: Problems) -> Problems {
-    let (mut merged, warnings): (Vec<Problem>, Vec<Problem>) =
-        problems.0.into_iter().partition(Problem::is_error);
+fn with_one_warning(diagnostics: Diagnostics) -> Diagnostics {
+    let (mut merged, warnings): (Vec<Diagnostic>, Vec<Diagnostic>) =
+        diagnostics.0.into_iter().partition(Diagnostic::is_error);
     let mut previous = warnings.first().map(|first| first.summary.clone());
     let warning = warnings.into_iter().reduce(|first, next| {
         let heading = if previous.replace(next.summary.clone()).as_ref() == Some(&next.summary) {
@@ -383,14 +383,14 @@ fn with_one_warning(problems: Problems) -> Problems {
         } else {
             format!("{}. ", next.summary)
         };
-        Problem {
+        Diagnostic {
             cause: format!("{}\n\n{heading}{}", first.detail(), next.detail()),
             hint: String::new(),
             ..first
         }
     });
     merged.extend(warning);
-    Problems(merged)
+    Diagnostics(merged)
 }
 
 pub(super) async fn import(
@@ -445,18 +445,18 @@ mod tests {
 
     #[test]
     fn merges_warnings_and_keeps_errors() {
-        let error = Problem::error("Failed", "Why.");
-        let problems = Problems(vec![
-            Problem::warning("Saved", "In a.").with_hint("Delete it."),
+        let error = Diagnostic::error("Failed", "Why.");
+        let diagnostics = Diagnostics(vec![
+            Diagnostic::warning("Saved", "In a.").with_hint("Delete it."),
             error.clone(),
-            Problem::warning("Saved", "In b."),
-            Problem::warning("Kept", "On c."),
-            Problem::warning("Saved", "In d."),
+            Diagnostic::warning("Saved", "In b."),
+            Diagnostic::warning("Kept", "On c."),
+            Diagnostic::warning("Saved", "In d."),
         ]);
-        let merged = Problem::warning(
+        let merged = Diagnostic::warning(
             "Saved",
             "In a.\nHint: Delete it.\n\nIn b.\n\nKept. On c.\n\nSaved. In d.",
         );
-        assert_eq!(with_one_warning(problems).0, [error, merged]);
+        assert_eq!(with_one_warning(diagnostics).0, [error, merged]);
     }
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::FutureExt;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 use tracing::Instrument;
 
@@ -62,7 +62,7 @@ impl Work {
         rpc: &'static str,
         type_name: &str,
         work: impl Future<Output = T> + Send + 'static,
-        failed: impl FnOnce(Problems) -> T,
+        failed: impl FnOnce(Diagnostics) -> T,
     ) -> T {
         static NUMBER: AtomicU64 = AtomicU64::new(1);
         self.running.send_modify(|count| *count += 1);
@@ -95,7 +95,7 @@ impl Work {
              the next apply detects them and continues."
         );
         let hint = "Run again with TF_LOG=debug and report the output.";
-        failed(Problem::error(summary, detail).with_hint(hint).into())
+        failed(Diagnostic::error(summary, detail).with_hint(hint).into())
     }
 }
 

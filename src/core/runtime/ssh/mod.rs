@@ -14,7 +14,7 @@ use std::{
 };
 
 use host::{FirstUse, Identity, SshTarget};
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::config::node::NodeConfig;
 
 use self::config::NamedProfile;
@@ -36,7 +36,7 @@ pub struct Logins {
 
 impl Logins {
     /// Reads the provider's configuration, which must be wholly known.
-    pub fn read(config: &SshConfig, diagnostics: &mut Problems) -> Self {
+    pub fn read(config: &SshConfig, diagnostics: &mut Diagnostics) -> Self {
         let block = config.ssh.or_default().connection;
         let block = block.with_environment(|name| env::var(name).ok());
         let mut default = Settings::read(&block, &SshConfig::SSH.into(), diagnostics);
@@ -55,7 +55,7 @@ impl Logins {
     }
 
     /// How to reach a node. A problem points at an attribute of the node.
-    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.first_use(node);
         Ok(target)
@@ -63,7 +63,7 @@ impl Logins {
 
     /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on
     /// first use.
-    pub fn known_target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
+    pub fn known_target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
         Ok(target)
@@ -90,7 +90,7 @@ impl Logins {
         pins.iter().all(|pin| pin.key() == first.key()).then(|| first.clone())
     }
 
-    fn settings(&self, node: &NodeConfig) -> Result<&Settings, Problem> {
+    fn settings(&self, node: &NodeConfig) -> Result<&Settings, Diagnostic> {
         let Some(name) = &node.ssh_profile else {
             return Ok(&self.default);
         };
@@ -99,7 +99,7 @@ impl Logins {
             let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             let cause =
                 format!("The provider has no ssh_profile named \"{name}\" (it has: {names}).");
-            Problem::refusal(cause, "").at(NodeConfig::SSH_PROFILE)
+            Diagnostic::refusal(cause, "").at(NodeConfig::SSH_PROFILE)
         })
     }
 

@@ -9,7 +9,7 @@ use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
 use formats::text::{line, word};
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, SshTarget};
-use model::{Attr, AttributeName, Path, Problem, Problems};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
 use planning::config::{
     address,
     duration::{self, milliseconds},
@@ -71,7 +71,7 @@ type Route = (Option<Bastion>, Option<String>);
 
 impl Settings {
     /// Reads a block; problems are reported below `path`.
-    pub(super) fn read(block: &Connection, path: &Path, diagnostics: &mut Problems) -> Self {
+    pub(super) fn read(block: &Connection, path: &Path, diagnostics: &mut Diagnostics) -> Self {
         let mut error = |name: AttributeName, summary: &str, detail: String| {
             diagnostics.error(path.clone().member(name), summary, detail);
         };
@@ -144,7 +144,7 @@ impl Settings {
         if block.config_file.is_null() && at_home("~/.ssh/config").is_file() {
             block.config_file = "~/.ssh/config".into();
         }
-        let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Problems::new());
+        let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Diagnostics::new());
         settings.is_read_only = SshConfig::default().is_read_only();
         if let Some(config) = &settings.config {
             config.text()?;
@@ -158,8 +158,8 @@ impl Settings {
     }
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
-    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Problem> {
-        let bad = |member: AttributeName, why: String| Problem::refusal(why, "").at(member);
+    pub fn target(&self, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
+        let bad = |member: AttributeName, why: String| Diagnostic::refusal(why, "").at(member);
         let host = address::plain(&node.host);
         // OpenSSH accepts a user, and any alias.
         if self.config.is_none() && address::spelling(host).is_some() {
@@ -269,7 +269,7 @@ impl Settings {
 }
 
 impl Login {
-    fn read(block: &LoginConfig, path: &Path, diagnostics: &mut Problems) -> Self {
+    fn read(block: &LoginConfig, path: &Path, diagnostics: &mut Diagnostics) -> Self {
         for (name, given) in
             [(LoginConfig::PASSWORD, &block.password), (LoginConfig::PASSPHRASE, &block.passphrase)]
         {
@@ -293,7 +293,7 @@ impl Login {
         let port_path = path.clone().member(LoginConfig::PORT);
         let port = block.port.cloned().and_then(|port| {
             let report =
-                |detail| diagnostics.push(Problem::error("Invalid port", detail).at(port_path));
+                |detail| diagnostics.push(Diagnostic::error("Invalid port", detail).at(port_path));
             parse_port(port).map_err(report).ok()
         });
         let known_file =
@@ -368,11 +368,11 @@ impl JumpHost {
         block: &JumpHostConfig,
         has_config: bool,
         path: &Path,
-        diagnostics: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Self {
         let host_key = block.host_key.as_deref().and_then(|text| {
             let report = |error| {
-                let diagnostic = Problem::error("Invalid host key", format!("It is {error}."));
+                let diagnostic = Diagnostic::error("Invalid host key", format!("It is {error}."));
                 diagnostics.push(diagnostic.at(path.clone().member(JumpHostConfig::HOST_KEY)));
             };
             text.parse::<HostKey>().map_err(report).ok()

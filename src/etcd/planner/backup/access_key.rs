@@ -1,7 +1,7 @@
 //! The AWS access key of a block, and the `kms_credentials` blocks.
 
 use formats::{backup::Credentials, text::word};
-use model::{Attr, Block, Model, Problems};
+use model::{Attr, Block, Diagnostics, Model};
 
 use crate::config::secrets::is_unset;
 
@@ -59,13 +59,13 @@ impl AccessKey {
     }
 
     /// Rejects a secret without its ID.
-    pub fn check(&self) -> Problems {
-        let mut problems = Problems::new();
+    pub fn check(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         if self.access_key_id.is_null() && self.secret_access_key.known().is_some() {
             let cause = "secret_access_key is set, but access_key_id is not. Set both or neither.";
-            problems.error(Self::SECRET_ACCESS_KEY, "Incomplete access key", cause);
+            diagnostics.error(Self::SECRET_ACCESS_KEY, "Incomplete access key", cause);
         }
-        problems
+        diagnostics
     }
 }
 

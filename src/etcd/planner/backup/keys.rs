@@ -4,7 +4,7 @@ use formats::{
     backup::Compression,
     text::{normalize, word},
 };
-use model::{Attr, List, Model, Problems};
+use model::{Attr, Diagnostics, List, Model};
 
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Keys {
@@ -64,13 +64,13 @@ impl Keys {
     }
 
     /// Parses `compression` and adds any error to `problems`.
-    pub fn compression(&self, problems: &mut Problems) -> Compression {
+    pub fn compression(&self, diagnostics: &mut Diagnostics) -> Compression {
         match self.compression.as_deref() {
             None | Some("none") => Compression::None,
             Some("zstd") => Compression::Zstd,
             Some(other) => {
                 let detail = format!("\"{other}\" is not supported. Use \"zstd\" or \"none\".");
-                problems.error(Self::COMPRESSION, "Invalid compression", detail);
+                diagnostics.error(Self::COMPRESSION, "Invalid compression", detail);
                 Compression::None
             }
         }

@@ -1,7 +1,7 @@
 //! The attributes of `etcd_backup_key`.
 
 use formats::{backup::BackupKey, text::word};
-use model::{Attr, List, Map, Model, Number, Problems};
+use model::{Attr, Diagnostics, List, Map, Model, Number};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_base};
 
 const DEFAULT_DELETION: i64 = 30;
@@ -76,21 +76,21 @@ impl BackupKeyConfig {
     }
 
     /// Validates the attributes that are known.
-    pub fn check(&self) -> Problems {
-        let (key, mut problems) = (self.key(), Problems::new());
+    pub fn check(&self) -> Diagnostics {
+        let (key, mut diagnostics) = (self.key(), Diagnostics::new());
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
         let is_reserved = key.alias.starts_with("aws/") || key.alias.starts_with("alias/");
         let alias = &key.alias;
         if alias.is_empty() || alias.len() > 250 || !alias.bytes().all(plain) || is_reserved {
             let detail = "Use 1 to 250 letters, digits, hyphens, underscores and slashes, without \
                           the \"alias/\" prefix.";
-            problems.error(Self::ALIAS, "Invalid alias", detail);
+            diagnostics.error(Self::ALIAS, "Invalid alias", detail);
         }
         if key.decrypters.is_empty() {
             let detail = "List the principals that run restores, such as your CI role. The key \
                           policy lets no other principal decrypt, not even an account \
                           administrator.";
-            problems.error(Self::DECRYPTERS, "No principal could decrypt the backups", detail);
+            diagnostics.error(Self::DECRYPTERS, "No principal could decrypt the backups", detail);
         }
         for (attribute, arns) in
             [(Self::ENCRYPTERS, &key.encrypters), (Self::DECRYPTERS, &key.decrypters)]
@@ -100,7 +100,7 @@ impl BackupKeyConfig {
                     "\"{arn}\" is not the ARN of a role or user, such as \
                      arn:aws:iam::111122223333:role/etcd."
                 );
-                problems.error(attribute, "Invalid ARN", detail);
+                diagnostics.error(attribute, "Invalid ARN", detail);
             }
         }
         let limits = [
@@ -113,22 +113,22 @@ impl BackupKeyConfig {
             if !days.known().is_none_or(is_allowed) {
                 let (least, most) = (allowed.start(), allowed.end());
                 let detail = format!("KMS accepts {least} to {most} whole days.");
-                problems.error(attribute, "Invalid number of days", detail);
+                diagnostics.error(attribute, "Invalid number of days", detail);
             }
         }
-        check_tags(&key, &mut problems);
+        check_tags(&key, &mut diagnostics);
         if let Some(url) = self.endpoint.as_deref() {
-            check_base(Self::ENDPOINT, word(url), &mut problems);
+            check_base(Self::ENDPOINT, word(url), &mut diagnostics);
         }
-        problems.leave_out(&self.unknown_inputs());
-        problems
+        diagnostics.leave_out(&self.unknown_inputs());
+        diagnostics
     }
 }
 
 /// The limits are those of `TagResource` in the KMS API reference.
-fn check_tags(key: &BackupKey, problems: &mut Problems) {
+fn check_tags(key: &BackupKey, diagnostics: &mut Diagnostics) {
     if key.tags.len() > 50 {
-        problems.error(BackupKeyConfig::TAGS, "Too many tags", "A KMS key can have 50 tags.");
+        diagnostics.error(BackupKeyConfig::TAGS, "Too many tags", "A KMS key can have 50 tags.");
     }
     for (name, value) in &key.tags {
         let fits = (1..=128).contains(&name.chars().count()) && value.chars().count() <= 256;
@@ -137,7 +137,7 @@ fn check_tags(key: &BackupKey, problems: &mut Problems) {
                 "The tag \"{name}\" needs a key of 1 to 128 characters that does not start with \
                  \"aws:\", and a value of at most 256 characters."
             );
-            problems.error(BackupKeyConfig::TAGS, "Invalid tag", detail);
+            diagnostics.error(BackupKeyConfig::TAGS, "Invalid tag", detail);
         }
     }
 }
@@ -156,7 +156,7 @@ mod tests {
                 ..BackupKeyConfig::default()
             };
             change(&mut key);
-            let summaries = key.check().0.into_iter().map(|problem| problem.summary);
+            let summaries = key.check().0.into_iter().map(|diagnostic| diagnostic.summary);
             summaries.collect::<Vec<_>>().join(", ")
         };
         assert_eq!(summaries_after(|_| {}), "");

@@ -5,25 +5,25 @@
 //! whatever only reads backups warns about them, and refuses none.
 
 use formats::{endpoint::Endpoint, text::word};
-use model::{Attr, Model as _, Problems};
+use model::{Attr, Diagnostics, Model as _};
 use planning::config::endpoint::check_base;
 
 use super::{keys::Keys, s3::S3Place, storage::Storage};
 
 /// Checks the known values of an `s3` block and of the `kms_endpoint` beside it.
-pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Problems {
-    let (mut problems, place) = (Problems::new(), Storage::S3.member(S3Place::ENDPOINT));
+pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Diagnostics {
+    let (mut diagnostics, place) = (Diagnostics::new(), Storage::S3.member(S3Place::ENDPOINT));
     if let Some(url) = kms_endpoint.as_deref() {
-        check_base(Keys::KMS_ENDPOINT, word(url), &mut problems);
+        check_base(Keys::KMS_ENDPOINT, word(url), &mut diagnostics);
     }
     if let Some(url) = s3.endpoint.as_deref().map(word) {
-        check_base(place.clone(), url, &mut problems);
+        check_base(place.clone(), url, &mut diagnostics);
         if let Some(right) = s3.bucket.as_deref().and_then(|name| without_bucket(url, word(name))) {
             let detail = format!(
                 "Each request adds the name of the bucket again, so backups cannot be listed. \
                  Write \"{right}\". {KEEP}"
             );
-            problems.error_if_new(place, "The endpoint includes the bucket", detail);
+            diagnostics.error_if_new(place, "The endpoint includes the bucket", detail);
         }
     }
     let prefix = word(s3.prefix.as_deref().unwrap_or_default());
@@ -35,9 +35,9 @@ pub fn near_misses(s3: &S3Place, kms_endpoint: &Attr<String>) -> Problems {
              and others drop or reject it. Write \"{}\". {KEEP}",
             names.join("/")
         );
-        problems.error_if_new(Storage::S3.member(S3Place::PREFIX), "Invalid prefix", detail);
+        diagnostics.error_if_new(Storage::S3.member(S3Place::PREFIX), "Invalid prefix", detail);
     }
-    problems
+    diagnostics
 }
 
 const KEEP: &str = "Backups that exist are not moved, so a restore of them needs the old value.";
@@ -56,19 +56,19 @@ fn without_bucket(url: &str, bucket: &str) -> Option<String> {
 
 impl Storage {
     /// See [`near_misses`].
-    pub fn near_misses(&self) -> Problems {
+    pub fn near_misses(&self) -> Diagnostics {
         near_misses(&self.s3.or_default().place, &self.keys.kms_endpoint)
     }
 }
 
 impl S3Place {
     /// The errors of an `s3` block, once it is known.
-    pub fn errors(&self) -> Problems {
-        let (mut found, mut problems) = (Problems::new(), Problems::new());
+    pub fn errors(&self) -> Diagnostics {
+        let (mut found, mut diagnostics) = (Diagnostics::new(), Diagnostics::new());
         if self.to_value().is_wholly_known() {
             self.checked(&mut found);
         }
-        problems.extend_in(Storage::S3, found);
-        problems
+        diagnostics.extend_in(Storage::S3, found);
+        diagnostics
     }
 }

@@ -1,7 +1,7 @@
 //! The `restore` blocks of a cluster and of a CA.
 
 use formats::backup::Credentials;
-use model::{Attr, AttributeName, List, Model, Number, Problems};
+use model::{Attr, AttributeName, Diagnostics, List, Model, Number};
 use planning::config::descriptions::AWS_CREDENTIALS;
 
 use super::{
@@ -150,14 +150,15 @@ impl RestoreSource {
 
 impl RestoreConfig {
     /// Validates a configuration, which alone has the access keys. A near miss stays a warning.
-    pub fn check(&self) -> Problems {
+    pub fn check(&self) -> Diagnostics {
         let (s3, kms) = (self.source.s3.or_default(), self.source.kms_credentials.or_default());
-        let mut problems = self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
+        let mut diagnostics =
+            self.source.s3.known().map(|s3| s3.place.errors()).unwrap_or_default();
         // An unused block has never been refused.
-        problems.set_severity(model::Severity::Warning);
-        problems.extend(super::near_misses(&s3.place, &self.kms_endpoint));
-        problems.extend_in(RestoreSource::KMS_CREDENTIALS, kms.key.check());
-        problems.extend_in(RestoreSource::S3, s3.key.check());
-        problems
+        diagnostics.set_severity(model::Severity::Warning);
+        diagnostics.extend(super::near_misses(&s3.place, &self.kms_endpoint));
+        diagnostics.extend_in(RestoreSource::KMS_CREDENTIALS, kms.key.check());
+        diagnostics.extend_in(RestoreSource::S3, s3.key.check());
+        diagnostics
     }
 }

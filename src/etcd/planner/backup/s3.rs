@@ -1,7 +1,7 @@
 //! The variants of the `s3` block. The paths of their problems are relative to the block.
 
 use formats::{backup::S3, text::word};
-use model::{Attr, Model, Problems};
+use model::{Attr, Diagnostics, Model};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
 use super::access_key::AccessKey;
@@ -85,9 +85,9 @@ pub struct S3KeylessUpload {
 
 impl S3Upload {
     /// Applies the defaults and adds any errors to `problems`.
-    pub(super) fn checked(&self, problems: &mut Problems) -> S3 {
-        let place = self.place.checked(problems);
-        self.sse.check(problems);
+    pub(super) fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
+        let place = self.place.checked(diagnostics);
+        self.sse.check(diagnostics);
         S3 {
             server_side_encryption: self.sse.server_side_encryption.cloned(),
             sse_kms_key_id: self.sse.sse_kms_key_id.cloned(),
@@ -98,7 +98,7 @@ impl S3Upload {
 
 impl S3Place {
     /// Applies the defaults and adds any errors to `problems`.
-    pub fn checked(&self, problems: &mut Problems) -> S3 {
+    pub fn checked(&self, diagnostics: &mut Diagnostics) -> S3 {
         let trimmed = |value: &Attr<String>| value.as_deref().map(|text| word(text).to_owned());
         let (bucket, endpoint) =
             (trimmed(&self.bucket).unwrap_or_default(), trimmed(&self.endpoint));
@@ -109,7 +109,7 @@ impl S3Place {
                 "\"{bucket}\" is not a valid bucket name. Use 3 to 63 lowercase letters, digits, \
                  dots and hyphens."
             );
-            problems
+            diagnostics
                 .error(Self::BUCKET, "Invalid bucket", detail)
                 .hint(spell_bucket(&bucket).unwrap_or_default());
         }
@@ -120,14 +120,14 @@ impl S3Place {
                 "\"{prefix}\" is not a valid prefix. Use a path of letters, digits, dots, hyphens \
                  and underscores."
             );
-            problems.error(Self::PREFIX, "Invalid prefix", detail);
+            diagnostics.error(Self::PREFIX, "Invalid prefix", detail);
         }
         if let Some(url) = &endpoint {
-            check_form(Self::ENDPOINT, url, problems);
+            check_form(Self::ENDPOINT, url, diagnostics);
         }
         if self.region.known().is_none() && self.endpoint.known().is_none() {
             let detail = "Set the bucket's region, for example region = \"eu-central-1\".";
-            problems.error(Self::REGION, "Missing region", detail);
+            diagnostics.error(Self::REGION, "Missing region", detail);
         }
         S3 {
             bucket,
@@ -142,7 +142,7 @@ impl S3Place {
 }
 
 impl ServerSideEncryption {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, diagnostics: &mut Diagnostics) {
         match (self.server_side_encryption.as_deref(), self.sse_kms_key_id.known()) {
             (None | Some("AES256"), None) => {}
             (Some("aws:kms" | "aws:kms:dsse"), key_id) => {
@@ -150,18 +150,18 @@ impl ServerSideEncryption {
                     |id: &String| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());
                 if !key_id.is_none_or(is_valid) {
                     let detail = "Use the ID, ARN or alias of the bucket's KMS key.";
-                    problems.error(Self::SSE_KMS_KEY_ID, "Invalid KMS key", detail);
+                    diagnostics.error(Self::SSE_KMS_KEY_ID, "Invalid KMS key", detail);
                 }
             }
             (None | Some("AES256"), Some(_)) => {
-                problems.error(
+                diagnostics.error(
                     Self::SSE_KMS_KEY_ID,
                     "sse_kms_key_id would have no effect",
                     "Set server_side_encryption = \"aws:kms\", or remove sse_kms_key_id.",
                 );
             }
             (Some(other), _) => {
-                problems.error(
+                diagnostics.error(
                     Self::SERVER_SIDE_ENCRYPTION,
                     "Invalid server-side encryption",
                     format!("\"{other}\" is not one of AES256, aws:kms and aws:kms:dsse."),
@@ -201,9 +201,9 @@ mod tests {
             s3.place.region = "eu-central-1".into();
             s3.sse.server_side_encryption = algorithm.into();
             s3.sse.sse_kms_key_id = key_id.into();
-            let mut problems = Problems::default();
-            s3.checked(&mut problems);
-            !problems.has_errors()
+            let mut diagnostics = Diagnostics::default();
+            s3.checked(&mut diagnostics);
+            !diagnostics.has_errors()
         };
         assert!(is_valid(Some("AES256"), None) && is_valid(Some("aws:kms"), Some("alias/a")));
         assert!(!is_valid(Some("aes256"), None) && !is_valid(Some("aws:kms"), Some("a\n")));

@@ -4,7 +4,7 @@ use formats::{
     backup::{Compression, Credentials, Encryption, Kms, S3},
     text::word,
 };
-use model::{Attr, Block, Model, Path, Problems};
+use model::{Attr, Block, Diagnostics, Model, Path};
 use planning::config::{descriptions::AWS_CREDENTIALS, endpoint::check_form};
 
 use super::{
@@ -123,18 +123,18 @@ impl Storage {
     }
 
     /// See [`AccessKey::check`].
-    pub fn check_access_keys(&self) -> Problems {
-        let mut problems = Problems::new();
-        problems.extend_in(Self::KMS_CREDENTIALS, self.kms_credentials.or_default().key.check());
-        problems.extend_in(Self::S3, self.s3.or_default().key.check());
-        problems
+    pub fn check_access_keys(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        diagnostics.extend_in(Self::KMS_CREDENTIALS, self.kms_credentials.or_default().key.check());
+        diagnostics.extend_in(Self::S3, self.s3.or_default().key.check());
+        diagnostics
     }
 
     /// The bucket, if `s3` is known. Adds any errors to `problems`.
-    pub fn bucket(&self, problems: &mut Problems) -> Option<S3> {
-        let mut found = Problems::new();
+    pub fn bucket(&self, diagnostics: &mut Diagnostics) -> Option<S3> {
+        let mut found = Diagnostics::new();
         let s3 = self.s3.known()?.checked(&mut found);
-        problems.extend_in(Self::S3, found);
+        diagnostics.extend_in(Self::S3, found);
         Some(s3)
     }
 
@@ -142,13 +142,13 @@ impl Storage {
     pub fn destination(
         &self,
         directory: Option<String>,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Destination> {
-        let s3 = self.bucket(problems);
-        let encryption = self.encryption(s3.as_ref(), problems);
-        let compression = self.keys.compression(problems);
+        let s3 = self.bucket(diagnostics);
+        let encryption = self.encryption(s3.as_ref(), diagnostics);
+        let compression = self.keys.compression(diagnostics);
         if s3.is_none() && directory.is_none() {
-            problems.error(
+            diagnostics.error(
                 Path::NONE,
                 "No backup destination",
                 "Add an `s3` block or set `directory`. Backups that are only in a directory are \
@@ -160,14 +160,14 @@ impl Storage {
 
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
     /// errors to `problems`.
-    pub fn encryption(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
+    pub fn encryption(&self, s3: Option<&S3>, diagnostics: &mut Diagnostics) -> Option<Encryption> {
         let (keys, recipients) = (&self.keys, self.keys.recipients());
         match (keys.kms_key_id.known(), recipients.is_empty(), !self.passphrase.is_null()) {
             (None, true, true) => Some(Encryption::Passphrase(None)),
             (None, false, false) => Some(Encryption::Recipients(recipients)),
             (Some(key_id), true, false) => {
                 if let Some(url) = keys.kms_endpoint.known() {
-                    check_form(Keys::KMS_ENDPOINT, url, problems);
+                    check_form(Keys::KMS_ENDPOINT, url, diagnostics);
                 }
                 let mut kms = Kms::of(word(key_id), keys.kms_endpoint.cloned(), s3);
                 kms.has_own_credentials = !self.kms_credentials.is_null();
@@ -178,7 +178,7 @@ impl Storage {
                              kms_region.",
                             kms.region
                         );
-                        problems.error(Keys::KMS_REGION, "Conflicting KMS regions", detail);
+                        diagnostics.error(Keys::KMS_REGION, "Conflicting KMS regions", detail);
                     }
                     Some(region) => kms.region.clone_from(region),
                     None => {}
@@ -191,7 +191,7 @@ impl Storage {
                 } else {
                     "Backups would not be encrypted"
                 };
-                problems.error(
+                diagnostics.error(
                     Keys::RECIPIENTS,
                     summary,
                     "Set exactly one of `recipients`, `kms_key_id` and, in a schedule or snapshot \
@@ -214,9 +214,9 @@ mod tests {
             let mut storage = Storage::default();
             storage.keys.kms_key_id = key_id.into();
             storage.keys.kms_region = "eu-west-1".into();
-            let mut problems = Problems::default();
-            match storage.encryption(Some(&S3::default()), &mut problems) {
-                Some(Encryption::Kms(kms)) if !problems.has_errors() => Some(kms.region),
+            let mut diagnostics = Diagnostics::default();
+            match storage.encryption(Some(&S3::default()), &mut diagnostics) {
+                Some(Encryption::Kms(kms)) if !diagnostics.has_errors() => Some(kms.region),
                 _ => None,
             }
         };

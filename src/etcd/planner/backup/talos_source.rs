@@ -4,7 +4,7 @@ use formats::{
     backup::talos::{Address, Talos, der},
     pki::pem,
 };
-use model::{Attr, List, Model, Problems};
+use model::{Attr, Diagnostics, List, Model};
 
 use crate::{
     config::secrets::{Missing, is_unset},
@@ -32,10 +32,10 @@ pub struct TalosConfig {
 
 impl TalosConfig {
     /// Validates what is known. The paths of the problems are relative to the block.
-    pub fn read(&self, problems: &mut Problems) -> Option<(Name, Talos)> {
+    pub fn read(&self, diagnostics: &mut Diagnostics) -> Option<(Name, Talos)> {
         let name = self.name.as_deref().map(Name::parse);
         if let Some(Err(error)) = &name {
-            problems.error(Self::NAME, "Invalid name", format!("{error}."));
+            diagnostics.error(Self::NAME, "Invalid name", format!("{error}."));
         }
         let is_invalid = |endpoint: &Attr<String>| {
             !endpoint.is_unknown() && endpoint.as_deref().and_then(Address::parse).is_none()
@@ -43,12 +43,12 @@ impl TalosConfig {
         if self.endpoints.known().is_some_and(|all| all.is_empty() || all.iter().any(is_invalid)) {
             let detail = "List each control plane by its name or IP address, with an optional \
                           port, such as \"10.0.102.11\" or \"[fd00:102::11]:50000\".";
-            problems.error(Self::ENDPOINTS, "Invalid endpoints", detail);
+            diagnostics.error(Self::ENDPOINTS, "Invalid endpoints", detail);
         }
         let root = der(self.ca_certificate.known()?, pem::CERTIFICATE);
         if root.is_none() {
             let detail = "Set it to machine.ca.crt of a control plane's configuration.";
-            problems.error(Self::CA_CERTIFICATE, "Invalid certificate", detail);
+            diagnostics.error(Self::CA_CERTIFICATE, "Invalid certificate", detail);
         }
         let endpoints = self.endpoints.known()?.iter().map(|one| Address::parse(one.known()?));
         let endpoints = endpoints.collect::<Option<_>>()?;

@@ -3,7 +3,7 @@
 //! A job that only plans, as for a pull request, gets no secret. So a missing one is a warning in
 //! a plan that would use it, and an error in the apply, before the resource's first change.
 
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planning::text::sentence;
 
 const UNCHANGED: &str = " The stored secrets were not changed.";
@@ -30,23 +30,23 @@ impl Missing {
         (!self.0.is_empty()).then(|| format!("{} {verb} not set", self.0.join(", ")))
     }
 
-    pub fn warning(&self) -> Problems {
-        Problems(self.require().err().iter().map(Self::warn_of).collect())
+    pub fn warning(&self) -> Diagnostics {
+        Diagnostics(self.require().err().iter().map(Self::warn_of).collect())
     }
 
     /// What a plan reports in place of the refusal of its apply.
-    pub fn warn_of(refusal: &Problem) -> Problem {
+    pub fn warn_of(refusal: &Diagnostic) -> Diagnostic {
         let cause = refusal.cause.trim_end_matches(UNCHANGED);
         let detail = format!(
             "{cause} An apply that needs a missing secret fails before it changes this resource."
         );
-        Problem::warning("This plan lacks secrets for its apply", detail)
+        Diagnostic::warning("This plan lacks secrets for its apply", detail)
     }
 
-    pub fn require(&self) -> Result<(), Problem> {
+    pub fn require(&self) -> Result<(), Diagnostic> {
         let Some(cause) = self.cause() else { return Ok(()) };
         let detail = sentence(&cause) + UNCHANGED;
-        Err(Problem::error("Missing secret", detail)
+        Err(Diagnostic::error("Missing secret", detail)
             .with_hint("Set each of them for the apply, also from an ephemeral variable."))
     }
 }

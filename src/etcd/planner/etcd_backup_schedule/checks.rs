@@ -1,6 +1,6 @@
 //! The checks of a backup schedule, each with the stages at which it runs.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::observed_paths;
 use super::{
@@ -24,7 +24,7 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 /// The errors and warnings for a backup schedule at this stage.
-pub(super) fn check(stage: Stage, view: &View) -> Problems {
+pub(super) fn check(stage: Stage, view: &View) -> Diagnostics {
     check::run(&CHECKS, stage, view)
 }
 
@@ -52,40 +52,40 @@ pub fn needs_other_paths(view: &View) -> bool {
     })
 }
 
-fn new_paths(view: &View, problems: &mut Problems) {
+fn new_paths(view: &View, diagnostics: &mut Diagnostics) {
     if let Some(hosts) = &view.answers {
-        check_hosts(&view.desired, hosts, problems);
+        check_hosts(&view.desired, hosts, diagnostics);
     }
 }
 
-fn hosts(view: &View, problems: &mut Problems) {
-    check_hosts(&view.desired, &view.observed, problems);
+fn hosts(view: &View, diagnostics: &mut Diagnostics) {
+    check_hosts(&view.desired, &view.observed, diagnostics);
 }
 
-fn lost_ledger(view: &View, problems: &mut Problems) {
+fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
     let what = format!("Backup schedule {}", view.desired.name);
-    on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), problems);
+    on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), diagnostics);
 }
 
 /// The refresh reports what the state already has.
-fn new_ineffective_retention(view: &View, problems: &mut Problems) {
+fn new_ineffective_retention(view: &View, diagnostics: &mut Diagnostics) {
     if view.before.as_ref().and_then(ineffective_retention).is_none() {
-        problems.extend(view.desired.warnings(ineffective_retention(&view.desired)));
+        diagnostics.extend(view.desired.warnings(ineffective_retention(&view.desired)));
     }
 }
 
 /// Refuses a directory or a time zone that a host cannot use, before a working timer is replaced.
-fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problems) {
+fn check_hosts(configured: &Desired, observed: &Observed, diagnostics: &mut Diagnostics) {
     for (key, node) in &configured.nodes {
         let Some(host) = observed.host(key) else {
             continue;
         };
         if let Some(path) = &configured.directory {
-            paths::check_root_only(Config::DIRECTORY, path, &node.host, host, problems);
+            paths::check_root_only(Config::DIRECTORY, path, &node.host, host, diagnostics);
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
-                problems
+                diagnostics
                     .error(
                         place,
                         format!("Host {} does not have the time zone {zone}", node.host),
@@ -101,7 +101,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
 }
 
 /// Rejects changes that would leave files behind on the hosts, or mix the backups of two clusters.
-fn refuse(view: &View, problems: &mut Problems) {
+fn refuse(view: &View, diagnostics: &mut Diagnostics) {
     let (Some(before), configured) = (&view.before, &view.desired) else {
         return;
     };
@@ -113,7 +113,7 @@ fn refuse(view: &View, problems: &mut Problems) {
         (Config::CLUSTER, old.name.to_string(), new.name.to_string())
     });
     for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} cannot be changed"),
@@ -148,8 +148,9 @@ mod tests {
         let mut hosts = applied(&configured);
         let open = FileFact { user: "eve".to_owned(), mode: 0o755, ..FileFact::default() };
         hosts.get_mut(&key("2")).expect("a host").files.insert("/srv".to_owned(), open);
-        let problems = check(Stage::Change, &View::of(configured, observe(hosts)));
-        let summaries: Vec<_> = problems.0.iter().map(|problem| problem.summary.as_str()).collect();
+        let diagnostics = check(Stage::Change, &View::of(configured, observe(hosts)));
+        let summaries: Vec<_> =
+            diagnostics.0.iter().map(|diagnostic| diagnostic.summary.as_str()).collect();
         assert_eq!(summaries, ["/srv on 10.0.1.12 is writable by users other than root"]);
     }
 
@@ -159,7 +160,7 @@ mod tests {
         configured.cluster.name = crate::name::Name::parse("events").expect("a name");
         let view =
             View { before: Some(desired()), ..View::of(configured, observe(applied(&desired()))) };
-        let problems = check(Stage::PlanChange, &view);
-        assert_eq!(problems.0[0].summary, "cluster cannot be changed");
+        let diagnostics = check(Stage::PlanChange, &view);
+        assert_eq!(diagnostics.0[0].summary, "cluster cannot be changed");
     }
 }

@@ -1,6 +1,6 @@
 //! The model of `etcd_backup_schedule`.
 
-use model::{Attr, Block, Model, Problems};
+use model::{Attr, Block, Diagnostics, Model};
 
 use crate::{
     backup::{AccessKey, KmsDecryptKey, Storage, TalosConfig, describe_kms_credentials},
@@ -220,13 +220,13 @@ fn common() -> Block {
 
 impl Config {
     /// Checks the access key of every block that has one.
-    pub fn check_access_keys(&self) -> Problems {
-        let (mut problems, rehearsal) =
+    pub fn check_access_keys(&self) -> Diagnostics {
+        let (mut diagnostics, rehearsal) =
             (self.storage.check_access_keys(), self.rehearsal.or_default());
-        problems.extend_in(Self::RETENTION, self.retention.or_default().key.check());
-        problems.extend_in(Self::REHEARSAL, rehearsal.key.check());
+        diagnostics.extend_in(Self::RETENTION, self.retention.or_default().key.check());
+        diagnostics.extend_in(Self::REHEARSAL, rehearsal.key.check());
         let kms = Self::REHEARSAL.member(RehearsalConfig::KMS_CREDENTIALS);
-        problems.extend_in(kms, rehearsal.kms_credentials.or_default().key.check());
-        problems
+        diagnostics.extend_in(kms, rehearsal.kms_credentials.or_default().key.check());
+        diagnostics
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::{Config, RehearsalConfig, RetentionConfig},
@@ -133,11 +133,11 @@ pub struct Desired {
 
 impl Desired {
     /// Validates a configuration and collects its problems. `record` is left empty.
-    pub fn read(config: &Config, cluster: Cluster, problems: &mut Problems) -> Option<Self> {
-        let name = read_name(config, problems);
-        let nodes = node::resolve(&config.common.nodes, problems);
+    pub fn read(config: &Config, cluster: Cluster, diagnostics: &mut Diagnostics) -> Option<Self> {
+        let name = read_name(config, diagnostics);
+        let nodes = node::resolve(&config.common.nodes, diagnostics);
         for key in nodes.keys().filter(|key| !cluster.members.contains_key(key)) {
-            problems.error(
+            diagnostics.error(
                 Common::NODES.key(key.as_str()),
                 format!("Cluster {} has no node \"{key}\"", cluster.name),
                 "Backups run on the members' hosts, so nodes must use the cluster's node keys. \
@@ -151,17 +151,23 @@ impl Desired {
             None => ("30m", 90),
         };
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
-        let destination = config.storage.destination(config.directory.cloned(), problems);
+        let destination = config.storage.destination(config.directory.cloned(), diagnostics);
         if let Some(path) = config.directory.known() {
-            paths::check(Config::DIRECTORY, path, "Backups", &format!("{HOME}/backups"), problems);
+            paths::check(
+                Config::DIRECTORY,
+                path,
+                "Backups",
+                &format!("{HOME}/backups"),
+                diagnostics,
+            );
         }
         let rules = config.retention.or_default();
         let is_enforced = !rules.node.is_null() || !config.directory.is_null();
-        let retention = retention::read(&rules, days, is_enforced, problems);
+        let retention = retention::read(&rules, days, is_enforced, diagnostics);
         let cleaner = rules.node.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
-                problems.error(
+                diagnostics.error(
                     Config::RETENTION.member(RetentionConfig::NODE),
                     "No such node",
                     format!("\"{key}\" is not a key of nodes."),
@@ -169,16 +175,16 @@ impl Desired {
             }
             found
         });
-        let rehearsal = read_rehearsal(config, &cluster, problems);
+        let rehearsal = read_rehearsal(config, &cluster, diagnostics);
         let deltas = config.point_in_time_recovery.known().and_then(|block| {
             let schedule = Schedule {
                 has_bucket: config.storage.s3.known().is_some(),
                 is_of_ca: cluster.ca_directory.is_some(),
                 days: retention.map(|retention| retention.days),
             };
-            point_in_time::read(block, schedule, problems)
+            point_in_time::read(block, schedule, diagnostics)
         });
-        if problems.has_errors() {
+        if diagnostics.has_errors() {
             return None;
         }
         let Destination { s3, directory, encryption, compression } = destination?;
@@ -216,18 +222,18 @@ impl Desired {
     }
 }
 
-fn read_name(config: &Config, problems: &mut Problems) -> Option<Name> {
+fn read_name(config: &Config, diagnostics: &mut Diagnostics) -> Option<Name> {
     let text = config.common.name.or_default();
     let name = Name::parse(&text);
     if let Err(error) = &name {
-        problems.error(Common::NAME, "Invalid name", format!("{error}."));
+        diagnostics.error(Common::NAME, "Invalid name", format!("{error}."));
     }
     if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*text) {
         let detail = format!(
             "The name \"{text}\" is reserved for one-off snapshots, which no schedule may delete. \
              Choose a different name."
         );
-        problems.error(Common::NAME, "Reserved name", detail);
+        diagnostics.error(Common::NAME, "Reserved name", detail);
     }
     name.ok()
 }
@@ -237,7 +243,7 @@ fn read_name(config: &Config, problems: &mut Problems) -> Option<Name> {
 fn read_rehearsal(
     config: &Config,
     cluster: &Cluster,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<(NodeKey, String)> {
     let rehearsal = config.rehearsal.known().filter(|_| cluster.talos.is_none())?;
     let configured = rehearsal.node.known()?;
@@ -245,18 +251,18 @@ fn read_rehearsal(
     let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));
     if key.is_none() {
         let detail = format!("\"{configured}\" is not a key of nodes.");
-        problems.error(Config::REHEARSAL.member(RehearsalConfig::NODE), "No such node", detail);
+        diagnostics.error(Config::REHEARSAL.member(RehearsalConfig::NODE), "No such node", detail);
     }
     let calendar = schedule::read(rehearsal.schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
         let detail = "A restore test uses memory and disk on a member's host, which is too risky \
                       in a cluster of fewer than three members. Test restores on a separate \
                       machine instead.";
-        problems.error(Config::REHEARSAL, "Cluster is too small for a restore test", detail);
+        diagnostics.error(Config::REHEARSAL, "Cluster is too small for a restore test", detail);
     }
     if config.storage.s3.known().is_none() {
         let detail = "The restore test restores the latest backup in the bucket. Add an s3 block.";
-        problems.error(Config::REHEARSAL, "The restore test needs a bucket", detail);
+        diagnostics.error(Config::REHEARSAL, "The restore test needs a bucket", detail);
     }
     Some((key?, calendar))
 }
@@ -268,14 +274,16 @@ mod tests {
     use super::*;
     use crate::{
         backup::{Keys, S3Place},
-        etcd_backup_schedule::fixture::{config, problems, retention},
+        etcd_backup_schedule::fixture::{config, retention, validate},
     };
 
     fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
         change(&mut config);
-        let problems = problems(&config).into_iter();
-        problems.map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary)).collect()
+        let diagnostics = validate(&config).into_iter();
+        diagnostics
+            .map(|diagnostic| format!("{}: {}", diagnostic.path.dotted(), diagnostic.summary))
+            .collect()
     }
 
     fn s3(change: impl Fn(&mut S3Place)) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use super::{
     config::{Config, RetentionConfig},
@@ -42,7 +42,7 @@ pub(super) fn retention(config: &mut Config) -> &mut RetentionConfig {
     config.retention.known_mut().expect("a block")
 }
 
-fn read(config: &Config) -> (Option<Desired>, Problems) {
+fn read(config: &Config) -> (Option<Desired>, Diagnostics) {
     let member = |node: usize| {
         let member = Member {
             url: format!("https://10.0.1.{}:2379", 10 + node),
@@ -59,12 +59,12 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
         ca_directory: None,
         talos: None,
     };
-    let mut problems = Problems::default();
-    let desired = Desired::read(config, cluster, &mut problems);
-    (desired, problems)
+    let mut diagnostics = Diagnostics::default();
+    let desired = Desired::read(config, cluster, &mut diagnostics);
+    (desired, diagnostics)
 }
 
-pub(super) fn problems(config: &Config) -> Vec<Problem> {
+pub(super) fn validate(config: &Config) -> Vec<Diagnostic> {
     read(config).1.0
 }
 
@@ -73,10 +73,10 @@ pub(super) fn desired() -> Desired {
 }
 
 pub(super) fn read_valid(config: &Config) -> Desired {
-    let (desired, problems) = read(config);
+    let (desired, diagnostics) = read(config);
     Desired {
         id: "1111111111111111".to_owned(),
-        ..desired.unwrap_or_else(|| panic!("{problems:?}"))
+        ..desired.unwrap_or_else(|| panic!("{diagnostics:?}"))
     }
 }
 

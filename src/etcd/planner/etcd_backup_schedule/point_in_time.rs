@@ -1,6 +1,6 @@
 //! Validates the `point_in_time_recovery` block.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use super::config::{Config, PointInTimeConfig};
 use crate::{backup::Deltas, config::duration};
@@ -24,18 +24,18 @@ pub(super) struct Schedule {
 pub(super) fn read(
     config: &PointInTimeConfig,
     schedule: Schedule,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Deltas> {
     if schedule.is_of_ca {
         let detail =
             "Only an etcd cluster has revisions. Remove the block from the schedule of a CA.";
-        problems.error(BLOCK, "A CA has no point-in-time recovery", detail);
+        diagnostics.error(BLOCK, "A CA has no point-in-time recovery", detail);
     } else if !schedule.has_bucket {
         let detail = "Any host must be able to continue the chain of deltas, so they are stored \
                       only in a bucket. Add an s3 block.";
-        problems.error(BLOCK, "Point-in-time recovery needs a bucket", detail);
+        diagnostics.error(BLOCK, "Point-in-time recovery needs a bucket", detail);
     }
-    let minutes = read_interval(config, problems);
+    let minutes = read_interval(config, diagnostics);
     // The default never keeps data for longer than the retention block allows.
     let default_days = schedule.days.map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
     if config.days.is_null() && (1..DEFAULT_DAYS).contains(&default_days) {
@@ -44,19 +44,19 @@ pub(super) fn read(
              {DEFAULT_DAYS} days."
         );
         let hint = "Set point_in_time_recovery.days to the window that you need.";
-        problems.warning(BLOCK, "The retention shortens the recovery window", detail).hint(hint);
+        diagnostics.warning(BLOCK, "The retention shortens the recovery window", detail).hint(hint);
     }
     let days = u32::try_from(config.days.cloned().unwrap_or_else(|| default_days.into())).ok();
     let days = days.filter(|days| (1..=90).contains(days));
     if days.is_none() {
         let detail = "point_in_time_recovery.days must be between 1 and 90.";
-        problems.error(BLOCK.member(PointInTimeConfig::DAYS), "Invalid number of days", detail);
+        diagnostics.error(BLOCK.member(PointInTimeConfig::DAYS), "Invalid number of days", detail);
     }
     Some(Deltas { interval_s: minutes? * 60, days: days? })
 }
 
 /// Validates the interval, and returns it in minutes.
-pub fn read_interval(config: &PointInTimeConfig, problems: &mut Problems) -> Option<u32> {
+pub fn read_interval(config: &PointInTimeConfig, diagnostics: &mut Diagnostics) -> Option<u32> {
     let interval_ms = duration::milliseconds(config.interval.as_deref().unwrap_or("1m"));
     let minutes =
         MINUTES.into_iter().find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
@@ -65,7 +65,7 @@ pub fn read_interval(config: &PointInTimeConfig, problems: &mut Problems) -> Opt
             "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.{}",
             duration::spelling(config.interval.as_deref().unwrap_or_default())
         );
-        problems.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
+        diagnostics.error(BLOCK.member(PointInTimeConfig::INTERVAL), "Invalid interval", detail);
     }
     minutes
 }
@@ -87,10 +87,10 @@ mod tests {
         schedule: Schedule,
     ) -> Result<(u32, u32), String> {
         let config = PointInTimeConfig { interval: interval.into(), days: days.into() };
-        let mut problems = Problems::default();
-        let settings = read(&config, schedule, &mut problems);
-        match problems.0.pop() {
-            Some(problem) => Err(problem.summary),
+        let mut diagnostics = Diagnostics::default();
+        let settings = read(&config, schedule, &mut diagnostics);
+        match diagnostics.0.pop() {
+            Some(diagnostic) => Err(diagnostic.summary),
             None => {
                 Ok(settings.map(|settings| (settings.interval_s, settings.days)).expect("settings"))
             }
@@ -101,10 +101,10 @@ mod tests {
     fn the_default_is_every_minute_for_a_week_or_the_shorter_retention() {
         assert_eq!(of(None, None, SCHEDULE), Ok((60, 7)));
         let short = Schedule { days: Some(2), ..SCHEDULE };
-        let (config, mut problems) = (PointInTimeConfig::default(), Problems::default());
-        assert_eq!(read(&config, short, &mut problems).map(|settings| settings.days), Some(2));
-        assert!(!problems.has_errors());
-        assert_eq!(problems.0[0].summary, "The retention shortens the recovery window");
+        let (config, mut diagnostics) = (PointInTimeConfig::default(), Diagnostics::default());
+        assert_eq!(read(&config, short, &mut diagnostics).map(|settings| settings.days), Some(2));
+        assert!(!diagnostics.has_errors());
+        assert_eq!(diagnostics.0[0].summary, "The retention shortens the recovery window");
         assert_eq!(of(Some("300s"), Some(30), short), Ok((300, 30)));
     }
 

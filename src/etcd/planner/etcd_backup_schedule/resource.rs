@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::backup::source_owner;
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     checks::{View, check},
@@ -81,7 +81,7 @@ impl OnHosts for Desired {
         announce_creation(self)
     }
 
-    fn check(stage: Stage, view: &View) -> Problems {
+    fn check(stage: Stage, view: &View) -> Diagnostics {
         check(stage, view)
     }
 

@@ -1,6 +1,6 @@
 //! Validates the `retention` block.
 
-use model::{Attr, AttributeName, Problems};
+use model::{Attr, AttributeName, Diagnostics};
 
 use super::config::{Config, RetentionConfig};
 use crate::backup::{Retention, Tiers};
@@ -10,13 +10,13 @@ pub(super) fn read(
     config: &RetentionConfig,
     days: i64,
     is_enforced: bool,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Retention> {
     let days = u32::try_from(config.days.cloned().unwrap_or(days))
         .ok()
         .filter(|days| (1..=36_500).contains(days));
     if days.is_none() {
-        problems.error(
+        diagnostics.error(
             Config::RETENTION.member(RetentionConfig::DAYS),
             "Invalid number of days",
             "retention.days must be between 1 and 36500.",
@@ -26,13 +26,13 @@ pub(super) fn read(
         .ok()
         .filter(|count| (1..=100_000).contains(count));
     if keep_last.is_none() {
-        problems.error(
+        diagnostics.error(
             Config::RETENTION.member(RetentionConfig::KEEP_LAST),
             "Invalid number of backups",
             "retention.keep_last must be between 1 and 100000. The latest backup is never deleted.",
         );
     }
-    let tiers = read_tiers(config, is_enforced, problems);
+    let tiers = read_tiers(config, is_enforced, diagnostics);
     Some(Retention {
         days: days?,
         keep_last: keep_last?,
@@ -58,12 +58,12 @@ pub(super) fn ineffective(config: &Config) -> Option<String> {
     (rules.node.is_null() && !config.storage.s3.is_null()).then(|| format!("{block}.{name}"))
 }
 
-fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Problems) -> Tiers {
+fn read_tiers(config: &RetentionConfig, is_enforced: bool, diagnostics: &mut Diagnostics) -> Tiers {
     let mut count = |name: AttributeName, count: &Attr<i64>| {
         let count = usize::try_from(count.or_default()).ok();
         count.filter(|count| *count <= 100_000).unwrap_or_else(|| {
             let detail = format!("retention.{name} must be between 0 and 100000.");
-            problems.error(Config::RETENTION.member(name), "Invalid number of backups", detail);
+            diagnostics.error(Config::RETENTION.member(name), "Invalid number of backups", detail);
             0
         })
     };
@@ -76,7 +76,7 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
     // The default would hide the tiers, and a shorter one would delete backups when a tier is
     // added.
     if !tiers.is_empty() && config.days.is_null() {
-        problems.error(
+        diagnostics.error(
             Config::RETENTION,
             "Missing retention.days",
             "hourly, daily, weekly and monthly select among the backups that are older than days. \
@@ -84,7 +84,7 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
         );
     }
     if !tiers.is_empty() && !is_enforced {
-        problems.error(
+        diagnostics.error(
             Config::RETENTION,
             "Missing retention.node",
             "No host would delete backups from the bucket, so hourly, daily, weekly and monthly \
@@ -98,15 +98,15 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
 mod tests {
     use crate::etcd_backup_schedule::{
         Config,
-        fixture::{config, desired, key, problems, retention},
+        fixture::{config, desired, key, retention, validate},
         install::job,
     };
 
     #[test]
     fn tiers_need_days_and_a_host_that_deletes() {
         let summaries = |config: &Config| -> Vec<String> {
-            let problems = problems(config).into_iter();
-            problems.map(|problem| problem.summary).collect()
+            let diagnostics = validate(config).into_iter();
+            diagnostics.map(|diagnostic| diagnostic.summary).collect()
         };
         let mut config = config();
         retention(&mut config).weekly = 4.into();

@@ -1,6 +1,6 @@
 //! Converts and validates schedules as systemd calendar expressions.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     calendar::{Calendar, Error},
@@ -39,15 +39,15 @@ pub(super) fn read(text: &str) -> String {
 
 /// Problems with the value of an attribute `schedule`. They do not depend on the cluster, which may
 /// be unknown.
-pub fn check(text: &str) -> Problems {
-    let mut problems = Problems::default();
+pub fn check(text: &str) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     match Calendar::parse(&read(text)) {
         Err(error) => {
             let (cause, hint) = explain(text, &error);
-            problems.error(Config::SCHEDULE, "Invalid schedule", cause).hint(hint);
+            diagnostics.error(Config::SCHEDULE, "Invalid schedule", cause).hint(hint);
         }
         Ok(calendar) if calendar.never_elapses() => {
-            problems.warning(
+            diagnostics.warning(
                 Config::SCHEDULE,
                 "The schedule never runs",
                 format!(
@@ -58,7 +58,7 @@ pub fn check(text: &str) -> Problems {
         }
         Ok(calendar) => {
             if let Some(year) = calendar.last_year() {
-                problems.warning(
+                diagnostics.warning(
                     Config::SCHEDULE,
                     format!("The schedule ends in {year}"),
                     format!(
@@ -69,7 +69,7 @@ pub fn check(text: &str) -> Problems {
             }
         }
     }
-    problems
+    diagnostics
 }
 
 /// The cause and the hint.
@@ -208,9 +208,9 @@ mod tests {
             ("*-02-30", false, "No date matches"),
             ("2030-*-* 03:00", false, "Use * as the year."),
         ] {
-            let problem = check(text).0.pop().expect(text);
-            assert_eq!(problem.is_error(), is_error, "{text}");
-            assert!(problem.detail().contains(expected), "{}", problem.detail());
+            let diagnostic = check(text).0.pop().expect(text);
+            assert_eq!(diagnostic.is_error(), is_error, "{text}");
+            assert!(diagnostic.detail().contains(expected), "{}", diagnostic.detail());
         }
         assert_eq!(check("2020/2-01-01").0, []);
     }

@@ -16,7 +16,7 @@
 use std::collections::BTreeSet;
 
 use formats::backup::{Encryption, Inventory, SecretName, Unverified, secrets_file};
-use model::Problem;
+use model::Diagnostic;
 
 use super::{View, config::Config, desired::Desired, manifest::Manifest, needs::Needs};
 use crate::{
@@ -178,7 +178,7 @@ pub fn missing_for_creation(config: &Config) -> Missing {
 }
 
 /// Refuses these updates if they lack a secret.
-pub fn require(config: &Config, view: &View, updates: &[SecretsUpdate]) -> Result<(), Problem> {
+pub fn require(config: &Config, view: &View, updates: &[SecretsUpdate]) -> Result<(), Diagnostic> {
     let written = updates.iter().flat_map(|update| update.written.iter().cloned());
     missing(written, config).require()?;
     if !updates.iter().any(|update| update.replaces_file) {

@@ -1,7 +1,7 @@
 //! What differs for a schedule of a Talos cluster: its settings, and the certificate of its hosts.
 
 use formats::backup::talos::{CERTIFICATE_DAYS, credentials};
-use model::Problems;
+use model::Diagnostics;
 
 use super::{config::Config, desired::Desired};
 use crate::{
@@ -19,32 +19,32 @@ const RENEWAL_MS: i64 = CERTIFICATE_DAYS / 3 * 86_400_000;
 
 impl Config {
     /// Refuses the settings that cannot work with `talos`.
-    pub fn check_talos(&self) -> Problems {
-        let mut problems = Problems::new();
+    pub fn check_talos(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         if self.talos.known().is_none() {
-            return problems;
+            return diagnostics;
         }
         if self.common.nodes.is_null() {
             let detail = "Talos nodes run no timers. Set nodes to one or more SSH hosts that reach \
                           the Talos API of the control planes.";
-            problems.error(Common::NODES, "Missing nodes", detail);
+            diagnostics.error(Common::NODES, "Missing nodes", detail);
         }
         if self.point_in_time_recovery.known().is_some() {
-            problems.error(
+            diagnostics.error(
                 Self::POINT_IN_TIME_RECOVERY,
                 "Talos does not support point-in-time recovery",
                 "Its API provides only whole snapshots. Remove the block, and shorten schedule.",
             );
         }
         if self.rehearsal.known().is_some() {
-            problems.error(
+            diagnostics.error(
                 Self::REHEARSAL,
                 "Talos does not support scheduled restore tests",
                 "The backup host has no etcd to restore into. Remove the block, and verify backups \
                  with `terraform-provider-etcd recover --output`.",
             );
         }
-        problems
+        diagnostics
     }
 }
 

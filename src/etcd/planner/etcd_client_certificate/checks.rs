@@ -1,6 +1,6 @@
 //! The checks of a client certificate, each with the stages at which it runs.
 
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 
 use super::{config::Config, desired::Desired, install::DIRECTORIES};
 use crate::{
@@ -34,35 +34,35 @@ pub(super) const CHECKS: [Check<View>; 11] = [
 
 /// A certificate is replaced routinely. Core restores a deposed object after an error of the apply,
 /// but not after one of the plan that it repeats, so that plan leaves the refusal to the apply.
-fn admit(view: &View, problems: &mut Problems) {
-    let mut found = Problems::new();
+fn admit(view: &View, diagnostics: &mut Diagnostics) {
+    let mut found = Diagnostics::new();
     admission::admit(view, &mut found);
-    for problem in &mut found.0 {
-        if view.may_hide_deposed && problem.path.is_in(Common::NAME) {
-            problem.severity = Severity::Warning;
-            problem.cause.push_str(" The apply will refuse to create it.");
+    for diagnostic in &mut found.0 {
+        if view.may_hide_deposed && diagnostic.path.is_in(Common::NAME) {
+            diagnostic.severity = Severity::Warning;
+            diagnostic.cause.push_str(" The apply will refuse to create it.");
         }
     }
-    problems.extend(found);
+    diagnostics.extend(found);
 }
 
-fn lost_ledger(view: &View, problems: &mut Problems) {
+fn lost_ledger(view: &View, diagnostics: &mut Diagnostics) {
     let (name, path) = (&view.desired.name, &view.desired.certificate_file);
     on_hosts::refuse_missing_ledger_entry(
         view,
         &format!("Client certificate {name}"),
         path,
-        problems,
+        diagnostics,
     );
 }
 
 /// Rejects changes that would leave files behind on the hosts.
-fn refuse(view: &View, problems: &mut Problems) {
+fn refuse(view: &View, diagnostics: &mut Diagnostics) {
     let (Some(before), desired) = (&view.before, &view.desired) else {
         return;
     };
     if desired.is_revocable && !before.is_revocable {
-        problems
+        diagnostics
             .error(
                 Config::REVOKE_ON_DESTROY,
                 "An existing certificate cannot become revocable",
@@ -78,7 +78,7 @@ fn refuse(view: &View, problems: &mut Problems) {
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
     for (attribute, old, new) in names.chain(paths).filter(|(_, old, new)| old != new) {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} cannot be changed"),
@@ -95,13 +95,13 @@ fn refuse(view: &View, problems: &mut Problems) {
 }
 
 /// Refuses to overwrite files that belong to something else.
-fn check_paths_unused(view: &View, problems: &mut Problems) {
+fn check_paths_unused(view: &View, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     for (key, node) in &desired.nodes {
         let host = view.observed.host(key).filter(|host| host.owner.is_none());
         let taken = |path: &str| host.is_some_and(|host| host.files.contains_key(path));
         for (attribute, path) in desired.paths().into_iter().filter(|(_, path)| taken(path)) {
-            problems
+            diagnostics
                 .error(
                     attribute,
                     format!("{path} already exists on {}", node.host),
@@ -116,12 +116,12 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
 }
 
 /// Checks that the user who is to own the key exists.
-fn check_user_exists(view: &View, problems: &mut Problems) {
+fn check_user_exists(view: &View, diagnostics: &mut Diagnostics) {
     let user = &view.desired.user;
     for (key, node) in &view.desired.nodes {
         let host = view.observed.host(key);
         if user != "root" && host.is_some_and(|host| !host.users.contains(user)) {
-            problems.error(
+            diagnostics.error(
                 Config::USER,
                 format!("User {user} does not exist on {}", node.host),
                 "The private key must be owned by the user of the service that reads it. Install \
@@ -133,7 +133,7 @@ fn check_user_exists(view: &View, problems: &mut Problems) {
 
 /// Checks that only root can write to the parent directories, because root writes to the paths by
 /// name.
-fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
+fn check_parents_writable_only_by_root(view: &View, diagnostics: &mut Diagnostics) {
     for (key, node) in &view.desired.nodes {
         if let Some(mut host) = view.observed.host(key).cloned() {
             // Its own directories are drift, which the apply repairs before it writes there.
@@ -142,7 +142,7 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
                     .retain(|path, fact| !(fact.is_created && DIRECTORIES.contains(&&**path)));
             }
             for (attribute, path) in view.desired.paths() {
-                paths::check_root_only(attribute, path, &node.host, &host, problems);
+                paths::check_root_only(attribute, path, &node.host, &host, diagnostics);
             }
         }
     }
@@ -152,7 +152,7 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
 mod tests {
     use super::*;
     use crate::{
-        etcd_client_certificate::fixture::{bare, config, desired, host, observation_of, problems},
+        etcd_client_certificate::fixture::{bare, config, desired, host, observation_of, validate},
         lifecycle::on_hosts::OnHosts as _,
         observation::facts::{FileFact, HostFacts},
         pki::trusted_roots::Roots,
@@ -160,8 +160,8 @@ mod tests {
 
     fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {
         let view = View::of(desired(), observation_of(host));
-        let problems = Desired::check(stage, &view).0.into_iter();
-        problems.map(|problem| problem.summary).collect()
+        let diagnostics = Desired::check(stage, &view).0.into_iter();
+        diagnostics.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]
@@ -207,8 +207,8 @@ mod tests {
         let mut view = View::of(desired(), observation_of(deposed));
         assert!(Desired::check(Stage::PlanCreation, &view).has_errors());
         view.may_hide_deposed = true;
-        let problems = Desired::check(Stage::PlanCreation, &view);
-        assert!(!problems.has_errors() && problems.0.len() == 1, "{problems:?}");
+        let diagnostics = Desired::check(Stage::PlanCreation, &view);
+        assert!(!diagnostics.has_errors() && diagnostics.0.len() == 1, "{diagnostics:?}");
     }
 
     #[test]
@@ -227,26 +227,29 @@ mod tests {
     fn a_client_cannot_have_the_name_of_a_peer() {
         let mut config = config();
         config.sans = ["0123456789abcdef.k8s.peer.ETCD.internal"].into_iter().collect();
-        assert_eq!(problems(&config)[0].summary, "Reserved name in sans");
+        assert_eq!(validate(&config)[0].summary, "Reserved name in sans");
     }
 
     #[test]
     fn an_external_ca_requires_a_common_name() {
         let Desired { cluster, mut issuer, .. } = desired();
         issuer.directory.clear();
-        let (mut config, mut problems) = (config(), Problems::default());
+        let (mut config, mut diagnostics) = (config(), Diagnostics::default());
         assert!(
             Desired::read(
                 &config,
                 cluster.clone(),
                 issuer.clone(),
                 Roots::default(),
-                &mut problems
+                &mut diagnostics
             )
             .is_some()
         );
         config.common_name = "".into();
-        assert_eq!(Desired::read(&config, cluster, issuer, Roots::default(), &mut problems), None);
-        assert_eq!(problems.0[0].summary, "An external step-ca requires a common name");
+        assert_eq!(
+            Desired::read(&config, cluster, issuer, Roots::default(), &mut diagnostics),
+            None
+        );
+        assert_eq!(diagnostics.0[0].summary, "An external step-ca requires a common name");
     }
 }

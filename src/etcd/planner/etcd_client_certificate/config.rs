@@ -1,6 +1,6 @@
 //! The attributes of `etcd_client_certificate`.
 
-use model::{Attr, AttributeName, Block, List, Model, Problems};
+use model::{Attr, AttributeName, Block, Diagnostics, List, Model};
 
 use crate::{
     config::{
@@ -175,10 +175,10 @@ impl Config {
     }
 
     /// Checks that the certificate fits the cluster's settings.
-    pub fn check_cluster(&self) -> Problems {
-        let mut problems = Problems::new();
+    pub fn check_cluster(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         let Some(cluster) = self.cluster.known() else {
-            return problems;
+            return diagnostics;
         };
         let mut files = cluster
             .members
@@ -186,7 +186,7 @@ impl Config {
             .filter_map(|(_, member)| member.client_certificate.known()?.ca_file.known());
         if self.trusted_roots.is_null() && files.any(|file| file.ends_with(trusted_roots::FILE_END))
         {
-            problems.warning(
+            diagnostics.warning(
                 Self::CLUSTER,
                 "The cluster sets trusted_roots, but this client certificate does not",
                 "When the cluster's issuer changes, this client will reject the members until it \
@@ -196,7 +196,7 @@ impl Config {
         }
         // The cluster's name constraints would reject the names (ADR 21).
         if cluster.http_gateway.is_true() && self.sans.elements().next().is_some() {
-            problems.error(
+            diagnostics.error(
                 Self::SANS,
                 "sans cannot be used with http_gateway",
                 "Members with the HTTP gateway reject a certificate that has additional names. \
@@ -204,6 +204,6 @@ impl Config {
                  http_gateway on the cluster.",
             );
         }
-        problems
+        diagnostics
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use super::config::{Config, DIRECTORY};
 use crate::{
@@ -86,15 +86,15 @@ impl Desired {
         cluster: Cluster,
         issuer: Issuer,
         trusted_roots: Roots,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
         let name = Name::parse(&config.common.name.or_default());
         if let Err(error) = &name {
-            problems.error(Common::NAME, "Invalid name", format!("{error}."));
+            diagnostics.error(Common::NAME, "Invalid name", format!("{error}."));
         }
-        let nodes = node::resolve(&config.common.nodes, problems);
+        let nodes = node::resolve(&config.common.nodes, diagnostics);
         if config.common.nodes.is_empty() {
-            problems.error(
+            diagnostics.error(
                 Common::NODES,
                 "No nodes",
                 "Add the hosts that need the certificate to nodes.",
@@ -105,28 +105,29 @@ impl Desired {
         for (attribute, name) in [(Config::USER, &user), (Config::GROUP, &group)] {
             if !system_user::is_name(name) {
                 let detail = format!("\"{name}\" is not a valid system {attribute} name.");
-                problems.error(attribute, format!("Invalid {attribute}"), detail);
+                diagnostics.error(attribute, format!("Invalid {attribute}"), detail);
             }
         }
         if issuer.is_external() && config.common_name.as_deref() == Some("") {
-            problems.error(
+            diagnostics.error(
                 Config::COMMON_NAME,
                 "An external step-ca requires a common name",
                 "Set common_name to a name, or remove it.",
             );
         }
-        let is_revocable = read_revocable(config, &issuer, problems);
-        let key_mode = read_mode(config.key_mode.as_deref(), problems);
-        let common_name = common_name::read(config.common_name.as_deref(), &cluster.name, problems);
-        check_sans(config, problems);
-        let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), problems);
+        let is_revocable = read_revocable(config, &issuer, diagnostics);
+        let key_mode = read_mode(config.key_mode.as_deref(), diagnostics);
+        let common_name =
+            common_name::read(config.common_name.as_deref(), &cluster.name, diagnostics);
+        check_sans(config, diagnostics);
+        let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), diagnostics);
         let paths = config.paths_or_defaults(cluster.name.as_str());
-        check_paths(&paths, problems);
+        check_paths(&paths, diagnostics);
         if let Some(unit) = config.reload_unit.known() {
-            check_unit(unit, problems);
+            check_unit(unit, diagnostics);
         }
-        trusted_roots.check(&issuer, problems);
-        if problems.has_errors() {
+        trusted_roots.check(&issuer, diagnostics);
+        if diagnostics.has_errors() {
             return None;
         }
         let [ca_file, certificate_file, key_file] = paths.map(|(_, path)| path);
@@ -166,10 +167,10 @@ impl Desired {
     }
 }
 
-fn check_sans(config: &Config, problems: &mut Problems) {
-    node::check_sans(&Config::SANS.into(), &config.sans.to_vec(), problems);
+fn check_sans(config: &Config, diagnostics: &mut Diagnostics) {
+    node::check_sans(&Config::SANS.into(), &config.sans.to_vec(), diagnostics);
     for san in config.sans.elements().filter(|san| is_reserved(san)) {
-        problems.error(
+        diagnostics.error(
             Config::SANS,
             "Reserved name in sans",
             format!(
@@ -180,15 +181,15 @@ fn check_sans(config: &Config, problems: &mut Problems) {
     }
 }
 
-fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> bool {
+fn read_revocable(config: &Config, issuer: &Issuer, diagnostics: &mut Diagnostics) -> bool {
     let is_revocable = config.revoke_on_destroy.is_true();
     let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
     if is_revocable && issuer.is_external() {
         let summary = "revoke_on_destroy requires an etcd_step_ca";
-        problems.error(Config::REVOKE_ON_DESTROY, summary, format!("The external {why}"));
+        diagnostics.error(Config::REVOKE_ON_DESTROY, summary, format!("The external {why}"));
     }
     if is_revocable && config.renewal_timers.is_true() {
-        problems.error(
+        diagnostics.error(
             Config::RENEWAL_TIMERS,
             "A revocable certificate cannot have renewal timers",
             format!("Otherwise {why} Remove renewal_timers; an apply reissues it when it is due."),
@@ -197,14 +198,14 @@ fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> 
     is_revocable
 }
 
-fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
+fn read_mode(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<u32> {
     let text = text.unwrap_or("0400");
     let mode = KEY_MODES.iter().find(|(known, _)| *known == text);
     if mode.is_none() {
         let modes = KEY_MODES.map(|(known, _)| known);
         let near = nearest(text, modes);
         let near = near.map_or_else(String::new, |near| format!(" Did you mean {near}?"));
-        problems.error(
+        diagnostics.error(
             Config::KEY_MODE,
             "Invalid key mode",
             format!(
@@ -217,14 +218,14 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
     mode.map(|(_, mode)| *mode)
 }
 
-fn check_paths(paths: &[(AttributeName, String)], problems: &mut Problems) {
+fn check_paths(paths: &[(AttributeName, String)], diagnostics: &mut Diagnostics) {
     for (index, (attribute, path)) in paths.iter().enumerate() {
         let near = format!("{DIRECTORY}/{attribute}");
-        if !paths::check(*attribute, path, "Renewal", &near, problems) {
+        if !paths::check(*attribute, path, "Renewal", &near, diagnostics) {
             continue;
         }
         if paths[..index].iter().any(|(_, other)| other == path) {
-            problems.error(
+            diagnostics.error(
                 *attribute,
                 "Duplicate path",
                 format!("{path} is set for more than one file."),
@@ -233,27 +234,27 @@ fn check_paths(paths: &[(AttributeName, String)], problems: &mut Problems) {
     }
 }
 
-fn check_unit(unit: &str, problems: &mut Problems) {
+fn check_unit(unit: &str, diagnostics: &mut Diagnostics) {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b":-_.@".contains(&byte);
     let stem = unit.strip_suffix(".service").unwrap_or_default();
     if stem.is_empty() || stem.starts_with('-') || !stem.bytes().all(plain) {
         let detail = format!(
             "\"{unit}\" is not the name of a systemd service, such as \"haproxy.service\"."
         );
-        problems.error(Config::RELOAD_UNIT, "Invalid unit", detail);
+        diagnostics.error(Config::RELOAD_UNIT, "Invalid unit", detail);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_client_certificate::fixture::{config, problems};
+    use crate::etcd_client_certificate::fixture::{config, validate};
 
     fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
         change(&mut config);
-        let problems = problems(&config).into_iter();
-        problems.map(|problem| problem.summary).collect()
+        let diagnostics = validate(&config).into_iter();
+        diagnostics.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Test fixtures: a client certificate's configuration, and the facts that an apply leaves.
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use super::{
     Cluster, Config, Desired, Manifest,
@@ -34,26 +34,26 @@ pub(super) fn config() -> Config {
     }
 }
 
-fn read(config: &Config) -> (Option<Desired>, Problems) {
+fn read(config: &Config) -> (Option<Desired>, Diagnostics) {
     let cluster = Cluster {
         name: name("k8s"),
         id: "0123456789abcdef".to_owned(),
         client_name: "0123456789abcdef.k8s.client.etcd.internal".to_owned(),
     };
-    let mut problems = Problems::default();
-    let desired = Desired::read(config, cluster, issuer(), Roots::default(), &mut problems);
-    (desired, problems)
+    let mut diagnostics = Diagnostics::default();
+    let desired = Desired::read(config, cluster, issuer(), Roots::default(), &mut diagnostics);
+    (desired, diagnostics)
 }
 
-pub(super) fn problems(config: &Config) -> Vec<Problem> {
+pub(super) fn validate(config: &Config) -> Vec<Diagnostic> {
     read(config).1.0
 }
 
 pub(super) fn desired() -> Desired {
-    let (desired, problems) = read(&config());
+    let (desired, diagnostics) = read(&config());
     Desired {
         id: "1111111111111111".to_owned(),
-        ..desired.unwrap_or_else(|| panic!("{problems:?}"))
+        ..desired.unwrap_or_else(|| panic!("{diagnostics:?}"))
     }
 }
 

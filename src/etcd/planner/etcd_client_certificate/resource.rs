@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     checks::{CHECKS, View},
@@ -81,7 +81,7 @@ impl OnHosts for Desired {
         nodes.chain(self.reload_unit.as_ref().map(reload)).collect()
     }
 
-    fn check(stage: Stage, view: &View) -> Problems {
+    fn check(stage: Stage, view: &View) -> Diagnostics {
         check::run(&CHECKS, stage, view)
     }
 

@@ -6,7 +6,7 @@ use formats::{
     pki::role::Role,
     unit_state::{ActiveState, LoadState, UnitFileState},
 };
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use crate::{
     config::common::Common,
@@ -64,19 +64,19 @@ pub(crate) fn config(members: usize) -> Config {
 }
 
 /// The diagnostics for a configuration.
-pub(crate) fn problems(config: &Config) -> Vec<Problem> {
-    let mut problems = Problems::default();
+pub(crate) fn validate(config: &Config) -> Vec<Diagnostic> {
+    let mut diagnostics = Diagnostics::default();
     let desired =
-        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut problems);
-    assert_eq!(desired.is_none(), problems.has_errors());
-    problems.0
+        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut diagnostics);
+    assert_eq!(desired.is_none(), diagnostics.has_errors());
+    diagnostics.0
 }
 
 pub(crate) fn read(config: &Config) -> Desired {
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     let desired =
-        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut problems);
-    let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
+        Desired::read(config, issuer(), Roots::default(), &Archives::default(), &mut diagnostics);
+    let mut desired = desired.unwrap_or_else(|| panic!("{diagnostics:?}"));
     desired.id = "0123456789abcdef".to_owned();
     desired
 }
@@ -418,11 +418,12 @@ pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'s
 /// The warnings of a refresh, with one line each for summary and detail. Asserts that there are no
 /// errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
-    let mut problems = Problems::default();
-    symptoms::warn(&View::of(desired.clone(), observed.clone()), &mut problems);
-    assert!(!problems.has_errors(), "{problems:?}");
-    let reported = problems.0.iter();
-    let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail()));
+    let mut diagnostics = Diagnostics::default();
+    symptoms::warn(&View::of(desired.clone(), observed.clone()), &mut diagnostics);
+    assert!(!diagnostics.has_errors(), "{diagnostics:?}");
+    let reported = diagnostics.0.iter();
+    let reported =
+        reported.map(|diagnostic| format!("{}\n{}", diagnostic.summary, diagnostic.detail()));
     reported.collect::<Vec<_>>().join("\n")
 }
 
@@ -454,12 +455,12 @@ pub(crate) fn forecast(desired: &Desired, observed: &Observed) -> Forecast {
 
 /// Runs one row of the table of preflight checks.
 pub(crate) fn run_check(
-    check: fn(&View<Desired>, &ClusterState<'_>, &mut Problems),
+    check: fn(&View<Desired>, &ClusterState<'_>, &mut Diagnostics),
     before: Option<&Desired>,
     desired: &Desired,
     observed: &Observed,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let view = View { before: before.cloned(), ..View::of(desired.clone(), observed.clone()) };
-    check(&view, &ClusterState::new(desired, observed), problems);
+    check(&view, &ClusterState::new(desired, observed), diagnostics);
 }

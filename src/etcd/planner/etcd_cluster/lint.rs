@@ -11,7 +11,7 @@ mod migration;
 mod operation;
 mod recovery;
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
@@ -124,9 +124,9 @@ pub(crate) fn check_safety(
     desired: &Desired,
     observed: &Observed,
     plan: &Plan,
-) -> Result<(), Problem> {
+) -> Result<(), Diagnostic> {
     match lint(desired, observed, plan).into_iter().next() {
-        Some(violation) => Err(Problem::refusal(
+        Some(violation) => Err(Diagnostic::refusal(
             format!("the plan violates a safety rule: {}", violation.0),
             "this is a bug in the provider; please report it. Nothing was changed.",
         )),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{
     config::node::Node,
@@ -77,7 +77,7 @@ impl OnHosts for Desired {
         self.with_lineage_of(before)
     }
 
-    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
+    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Diagnostics {
         machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
@@ -139,7 +139,7 @@ impl OnHosts for Desired {
         announce_creation(self).into_iter().chain(note).collect()
     }
 
-    fn check(stage: Stage, view: &View) -> Problems {
+    fn check(stage: Stage, view: &View) -> Diagnostics {
         check(stage, view)
     }
 

@@ -2,7 +2,7 @@
 //! did not mention.
 
 use formats::{etcd::etcd_request::Minor, pki::role::ROOT_USER};
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 use super::{
     config::Config,
@@ -16,9 +16,9 @@ use crate::{
 };
 
 /// Requires a cluster whose provider, backups and timers authenticate as root.
-pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
+pub fn check_administrator(admin_user: Option<&str>, diagnostics: &mut Diagnostics) {
     if admin_user != Some(ROOT_USER) {
-        problems
+        diagnostics
             .error(
                 Config::CLUSTER,
                 "The cluster has no separate administrator",
@@ -34,9 +34,14 @@ pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
 
 /// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the
 /// first to see that setting.
-pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems: &mut Problems) {
+pub fn check_password_only(
+    what: &str,
+    desired: &Desired,
+    is_new: bool,
+    diagnostics: &mut Diagnostics,
+) {
     if !desired.rules.is_enabled {
-        problems
+        diagnostics
             .error(
                 Config::ENABLED,
                 format!("{what}: authentication cannot be disabled"),
@@ -53,7 +58,7 @@ pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems
     let locked_out = users.filter(|user| !desired.password_versions.contains_key(*user));
     let lines: Vec<String> = locked_out.map(|user| format!("  - {user}")).collect();
     if is_new && !lines.is_empty() {
-        problems
+        diagnostics
             .warning(
                 Path::NONE,
                 format!("{what}: users without a password cannot log in"),
@@ -72,12 +77,12 @@ pub fn check_cluster_version(
     what: &str,
     steps: &[Step],
     cluster_version: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let oldest =
         Minor::of_cluster(cluster_version).filter(|oldest| !oldest.applies_auth_requests());
     if let Some(oldest) = oldest.filter(|_| !steps.is_empty()) {
-        problems
+        diagnostics
             .error(
                 Config::CLUSTER,
                 format!("{what}: users and roles cannot change while a member runs etcd {oldest}"),
@@ -97,7 +102,7 @@ pub fn check_announced(
     steps: &[Step],
     announced: &[Step],
     is_creation: bool,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let unannounced = steps.iter().filter(|step| step.needs_consent() && !announced.contains(step));
     let lines: Vec<String> = unannounced.map(|step| format!("  - {}", step.drift())).collect();
@@ -115,7 +120,7 @@ pub fn check_announced(
     };
     let detail =
         format!("The provider changes none of these without announcing it:\n{}", lines.join("\n"));
-    problems.error(Path::NONE, format!("{what}: {summary}"), detail).hint(hint);
+    diagnostics.error(Path::NONE, format!("{what}: {summary}"), detail).hint(hint);
 }
 
 /// Whether the steps would lock out a host that does not authenticate as root, so that all hosts
@@ -133,7 +138,7 @@ pub fn check_member(
     key: &NodeKey,
     member: &Member,
     host: Option<&Fact<HostFacts>>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let (why, hint) = match host {
         None => ("nodes has no entry with its key".to_owned(), "Add it to nodes, or remove nodes."),
@@ -146,7 +151,7 @@ pub fn check_member(
             None => return,
         },
     };
-    problems
+    diagnostics
         .error(
             Config::CLUSTER,
             format!("Cannot verify the administrator on node \"{key}\""),
@@ -189,15 +194,15 @@ mod tests {
         let configured = desired(&["a: read=/a/"], &["app: a"]);
         let steps = |observed: &Rules| plan(&configured, observed, &Versions::new());
         let is_refused = |roles: &[&str], users: &[&str]| {
-            let mut problems = Problems::default();
+            let mut diagnostics = Diagnostics::default();
             check_announced(
                 "",
                 &steps(&desired(roles, users).rules),
                 &steps(&Rules::default()),
                 true,
-                &mut problems,
+                &mut diagnostics,
             );
-            problems.has_errors()
+            diagnostics.has_errors()
         };
         assert!(!is_refused(&["a:"], &[]));
         assert!(is_refused(&["a: readwrite=/a/"], &[]));
@@ -230,9 +235,9 @@ mod tests {
             configuration_file: spec.configuration_path(&key),
         };
         let passes = |observed: &etcd_cluster::Observed| {
-            let mut problems = Problems::default();
-            check_member(&key, &member, observed.hosts.get(&key), &mut problems);
-            !problems.has_errors()
+            let mut diagnostics = Diagnostics::default();
+            check_member(&key, &member, observed.hosts.get(&key), &mut diagnostics);
+            !diagnostics.has_errors()
         };
         let mut observed = cluster::observed(&spec);
         assert!(!passes(&observed));
@@ -255,9 +260,9 @@ mod tests {
     #[test]
     fn nothing_changes_while_a_member_runs_3_4() {
         let is_refused = |steps: &[Step], version| {
-            let mut problems = Problems::default();
-            check_cluster_version("", steps, version, &mut problems);
-            problems.has_errors()
+            let mut diagnostics = Diagnostics::default();
+            check_cluster_version("", steps, version, &mut diagnostics);
+            diagnostics.has_errors()
         };
         assert!(is_refused(&[Step::Enable], "3.4.0"));
         assert!(!is_refused(&[], "3.4.0"));

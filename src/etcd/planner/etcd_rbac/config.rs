@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, List, Map, Model, Problems, Type, Value, field::Data};
+use model::{Attr, Diagnostics, List, Map, Model, Type, Value, field::Data};
 
 use crate::config::{
     cluster_handle::ClusterHandle,
@@ -114,8 +114,8 @@ impl Data for RoleNames {
         Type::Set(Box::new(Type::String))
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
-        Vec::decode(value, problems).map(Self)
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        Vec::decode(value, diagnostics).map(Self)
     }
 
     fn encode(&self) -> Value {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::pki::role::{self, ROOT_USER};
-use model::{Attr, AttributeName, Path, Problems, field::Field as _};
+use model::{Attr, AttributeName, Diagnostics, Path, field::Field as _};
 
 use super::{
     config::{Config, PermissionConfig, RoleConfig, UserConfig},
@@ -25,8 +25,8 @@ impl Desired {
     /// Validates a configuration, plan or state. If it has errors, the result contains its valid
     /// parts, so that an imported state can be compared too. Returns `None` if anything but a
     /// password is unknown.
-    pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
-        config.check_maps(problems);
+    pub fn read(config: &Config, diagnostics: &mut Diagnostics) -> Option<Self> {
+        config.check_maps(diagnostics);
         let (roles, mut users) = (config.all_roles(), config.all_users());
         for user in users.known_mut()?.values_mut().filter_map(Attr::known_mut) {
             user.password = Attr::Null;
@@ -38,14 +38,14 @@ impl Desired {
         desired.rules.is_enabled = config.enabled.known() != Some(&false);
         for (name, role) in roles.entries() {
             let path = config.role_path(name);
-            check_name(Config::ROLE, name, &path, problems);
-            let permissions = read_role(name, role, &path, problems);
+            check_name(Config::ROLE, name, &path, diagnostics);
+            let permissions = read_role(name, role, &path, diagnostics);
             desired.rules.roles.insert(name.clone(), permissions);
         }
         for (name, user) in users.entries() {
             let path = config.user_path(name);
-            check_name(Config::USER, name, &path, problems);
-            check_user(name, user, &desired.rules, &path, problems);
+            check_name(Config::USER, name, &path, diagnostics);
+            check_user(name, user, &desired.rules, &path, diagnostics);
             desired.rules.users.insert(name.clone(), user.role_names().cloned().collect());
             if let Some(version) = user.password_version.cloned() {
                 desired.password_versions.insert(name.clone(), version);
@@ -60,7 +60,7 @@ pub(super) fn is_default_user(user: &str) -> bool {
     user.ends_with(".client.etcd.internal")
 }
 
-fn check_name(block: AttributeName, name: &str, path: &Path, problems: &mut Problems) {
+fn check_name(block: AttributeName, name: &str, path: &Path, diagnostics: &mut Diagnostics) {
     let detail = if name == ROOT_USER {
         format!(
             "The provider manages the {block} root itself. Remove this block. Other users can \
@@ -76,13 +76,19 @@ fn check_name(block: AttributeName, name: &str, path: &Path, problems: &mut Prob
     } else {
         return;
     };
-    problems.error(path.clone(), format!("Invalid {block} name"), detail);
+    diagnostics.error(path.clone(), format!("Invalid {block} name"), detail);
 }
 
-fn check_user(name: &str, user: &UserConfig, rules: &Rules, path: &Path, problems: &mut Problems) {
+fn check_user(
+    name: &str,
+    user: &UserConfig,
+    rules: &Rules,
+    path: &Path,
+    diagnostics: &mut Diagnostics,
+) {
     for role in user.role_names() {
         if role == ROOT_USER && is_default_user(name) {
-            problems
+            diagnostics
                 .error(
                     path.clone(),
                     "The default user cannot have the role root",
@@ -100,7 +106,7 @@ fn check_user(name: &str, user: &UserConfig, rules: &Rules, path: &Path, problem
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));
             let detail =
                 format!("User {name:?} has the role {role:?}, but no role has this name.{near}");
-            problems.error(path.clone(), "Unknown role", detail);
+            diagnostics.error(path.clone(), "Unknown role", detail);
         }
     }
 }
@@ -109,7 +115,7 @@ fn read_role(
     name: &str,
     role: &RoleConfig,
     path: &Path,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> BTreeSet<Permission> {
     let mut permissions = BTreeSet::<Permission>::new();
     for (number, block) in (1_usize..).zip(role.permission.known().into_iter().flatten()) {
@@ -124,7 +130,7 @@ fn read_role(
             Err(why) => why,
         };
         let detail = format!("Permission {number} of role {name:?} {why}.");
-        problems.error(path.clone(), "Invalid permission", detail);
+        diagnostics.error(path.clone(), "Invalid permission", detail);
     }
     permissions
 }
@@ -159,9 +165,9 @@ mod tests {
     use crate::etcd_rbac::fixture::config;
 
     fn errors(config: &Config) -> Vec<String> {
-        let mut problems = Problems::default();
-        Desired::read(config, &mut problems);
-        problems.0.into_iter().map(|problem| problem.summary).collect()
+        let mut diagnostics = Diagnostics::default();
+        Desired::read(config, &mut diagnostics);
+        diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Test fixtures: configurations in a short notation.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::{Config, PermissionConfig, RoleConfig, UserConfig},
@@ -38,5 +38,5 @@ pub(super) fn config(roles: &[&str], users: &[&str]) -> Config {
 }
 
 pub(super) fn desired(roles: &[&str], users: &[&str]) -> Desired {
-    Desired::read(&config(roles, users), &mut Problems::default()).expect("known values")
+    Desired::read(&config(roles, users), &mut Diagnostics::default()).expect("known values")
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use formats::pki::role::ROOT_USER;
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 use super::{
     config::Config,
@@ -14,9 +14,15 @@ use super::{
 
 /// Warns about what the `steps` from `before` to `after` mean for clients. `what` names the
 /// resource.
-pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems: &mut Problems) {
+pub fn warn(
+    what: &str,
+    before: &Rules,
+    after: &Rules,
+    steps: &[Step],
+    diagnostics: &mut Diagnostics,
+) {
     if steps.contains(&Step::Disable) {
-        problems.warning(
+        diagnostics.warning(
             Config::ENABLED,
             format!("{what}: authentication will be disabled"),
             "Every client with a certificate for this cluster can then read and write all keys, \
@@ -26,7 +32,7 @@ pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems:
     let losses = losses(before, after, steps);
     if !losses.is_empty() {
         let lines: Vec<String> = losses.iter().map(|loss| format!("  - {loss}")).collect();
-        problems
+        diagnostics
             .warning(
                 Path::NONE,
                 format!("{what}: clients will lose access"),
@@ -170,9 +176,9 @@ mod tests {
     fn a_loss_of_access_says_how_to_end_open_watches() {
         let after = desired(&["a: read=/a/"], &["app:"]).rules;
         for before in [Rules::default(), desired(&["a: read=/a/"], &["app: a"]).rules] {
-            let mut problems = Problems::default();
-            warn("", &before, &after, &[], &mut problems);
-            let detail = &problems.0[0].detail();
+            let mut diagnostics = Diagnostics::default();
+            warn("", &before, &after, &[], &mut diagnostics);
+            let detail = &diagnostics.0[0].detail();
             assert!(
                 detail.contains("Open watches continue") && detail.contains("restart_trigger"),
                 "{detail}"

@@ -1,7 +1,7 @@
 //! The attributes that take roles and users from variables. Labelled blocks cannot be generated
 //! from those.
 
-use model::{Attr, Map, Model as _, Path, Problems, field::Field};
+use model::{Attr, Diagnostics, Map, Model as _, Path, field::Field};
 
 use super::config::{Config, PermissionConfig, RoleConfig, UserConfig};
 
@@ -29,7 +29,7 @@ impl Config {
     /// The `role` blocks and the entries of `roles`.
     pub(super) fn all_roles(&self) -> Map<RoleConfig> {
         merge(&self.role, &self.roles, |_, permissions| RoleConfig {
-            permission: Field::decode(&permissions.encode(), &mut Problems::new()),
+            permission: Field::decode(&permissions.encode(), &mut Diagnostics::new()),
         })
     }
 
@@ -61,12 +61,12 @@ impl Config {
     }
 
     /// Reports what merging the maps with the blocks would drop.
-    pub(super) fn check_maps(&self, problems: &mut Problems) {
+    pub(super) fn check_maps(&self, diagnostics: &mut Diagnostics) {
         let roles = keys(&self.roles).filter(|name| self.role.entry(name).is_some());
         let users = keys(&self.users).filter(|name| self.user.entry(name).is_some());
         let roles = roles.map(|name| (Self::ROLE, Self::ROLES, name));
         for (block, map, name) in roles.chain(users.map(|name| (Self::USER, Self::USERS, name))) {
-            problems.error(
+            diagnostics.error(
                 map,
                 format!("Duplicate {block}"),
                 format!("{name:?} is both in {map} and in a {block} block. Remove one of them."),
@@ -81,7 +81,7 @@ impl Config {
                     "A permission of role {role:?} has the key {key:?}. Use {}.",
                     valid.join(", ")
                 );
-                problems.error(Self::ROLES, "Invalid permission", cause);
+                diagnostics.error(Self::ROLES, "Invalid permission", cause);
             }
         }
         let is_missing =
@@ -94,7 +94,7 @@ impl Config {
                     "{map} has an entry for {name:?}, but users does not. Add the user, or remove \
                      the entry."
                 );
-                problems.error(map, "Unknown user", cause);
+                diagnostics.error(map, "Unknown user", cause);
             }
         }
     }
@@ -119,10 +119,10 @@ mod tests {
     #[test]
     fn maps_are_read_like_blocks_and_report_their_own_errors() {
         let read = |values: &Config| {
-            let mut problems = Problems::default();
+            let mut diagnostics = Diagnostics::default();
             (
-                Desired::read(values, &mut problems),
-                problems.0.pop().map(|problem| problem.path.dotted()),
+                Desired::read(values, &mut diagnostics),
+                diagnostics.0.pop().map(|diagnostic| diagnostic.path.dotted()),
             )
         };
         let mut valid = values("prefix", "app", "app");

@@ -1,6 +1,6 @@
 //! The write-only passwords. Only a configuration has them.
 
-use model::Problems;
+use model::Diagnostics;
 use planning::config::secret::check_password;
 
 use super::{Step, config::Config};
@@ -35,10 +35,14 @@ impl Config {
     }
 
     /// Validates the passwords that are known, without quoting them.
-    pub fn check_passwords(&self, problems: &mut Problems) {
+    pub fn check_passwords(&self, diagnostics: &mut Diagnostics) {
         for (name, user) in self.all_users().entries() {
             let (password, version) = (&user.password, &user.password_version);
-            check_password(self.user_path(name), password.as_deref().unwrap_or_default(), problems);
+            check_password(
+                self.user_path(name),
+                password.as_deref().unwrap_or_default(),
+                diagnostics,
+            );
             let detail = if password.known().is_some() && version.is_null() {
                 format!(
                     "User {name:?} must set both password and password_version, or neither. The \
@@ -55,7 +59,7 @@ impl Config {
             } else {
                 continue;
             };
-            problems.error(self.user_path(name), "Invalid password", detail);
+            diagnostics.error(self.user_path(name), "Invalid password", detail);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Checks whether a CA can be created on its hosts. Runs at plan time and again before the first
 //! step.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::Config, desired::Desired, former_host, names, observed::Observed, render, takeover,
@@ -19,21 +19,21 @@ pub(super) fn admit(
     desired: &Desired,
     observed: &Observed,
     id: Option<&str>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     for (key, node) in &desired.nodes {
         let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
         let fact = observed.hosts.get(key);
-        let Some(host) = reachable(fact, &node.host, "yet", &place, problems) else {
+        let Some(host) = reachable(fact, &node.host, "yet", &place, diagnostics) else {
             continue;
         };
-        check_host(&node.host, host, &place, problems);
-        disk_space::check(&node.host, host, &[disk_space::BINARIES], &place, problems);
-        check_consumers(desired, &node.host, host, problems);
+        check_host(&node.host, host, &place, diagnostics);
+        disk_space::check(&node.host, host, &[disk_space::BINARIES], &place, diagnostics);
+        check_consumers(desired, &node.host, host, diagnostics);
         let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
-                let refusal = refuse_existing(desired, &node.host, problems);
+                let refusal = refuse_existing(desired, &node.host, diagnostics);
                 if let Some(root) = root.filter(|_| desired.restore.is_some())
                     && desired.expected_root().is_none_or(|own| own == root)
                 {
@@ -51,7 +51,7 @@ pub(super) fn admit(
         let is_restored =
             desired.root_fingerprint.is_some() && desired.root_fingerprint.as_ref() == root;
         if !is_restored && host.files.get(&directory).is_some_and(|file| file.populated) {
-            problems
+            diagnostics
                 .error(
                     Config::INSTANCE,
                     format!("{directory} on {} is not empty", node.host),
@@ -73,7 +73,7 @@ pub(super) fn admit(
                 .into_iter()
                 .find(|who| !who.is_empty())
                 .map_or("Another process", String::as_str);
-            problems.error(
+            diagnostics.error(
                 Config::PORT,
                 format!("Port {} on {} is in use", desired.port, node.host),
                 format!("{who} uses it. Choose a different port for this CA. Nothing was changed."),
@@ -81,7 +81,7 @@ pub(super) fn admit(
         }
         let link = names::link(desired.instance.as_ref(), host);
         if names::is_occupied(link, host) {
-            unmanaged::refuse(&node.host, link, &place, problems);
+            unmanaged::refuse(&node.host, link, &place, diagnostics);
         }
         let unit = render::file(desired).path;
         unmanaged::check_units(
@@ -89,13 +89,13 @@ pub(super) fn admit(
             host,
             |path| path == unit,
             &Config::INSTANCE.into(),
-            problems,
+            diagnostics,
         );
     }
 }
 
 /// Rejects a name under which clusters on this host already trust a different CA.
-fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &mut Problems) {
+fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, diagnostics: &mut Diagnostics) {
     let path = root_path(&desired.name);
     let owner = host.files.get(&path).map_or("", |file| file.owner.as_str());
     let trusted = host.certificates.get(&path).map_or("", |root| root.fingerprint.as_str());
@@ -106,7 +106,7 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
     if owner.is_empty() || trusted == own || (own.is_empty() && desired.restore.is_some()) {
         return;
     }
-    problems.error(
+    diagnostics.error(
         Common::NAME,
         format!("{owner} on {name} trusts another CA named {}", desired.name),
         format!(

@@ -1,12 +1,12 @@
 //! Changes to an existing CA that the plan rejects or warns about.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{config::Config, copies, desired::View};
 use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
-pub(super) fn refuse(view: &View, problems: &mut Problems) {
+pub(super) fn refuse(view: &View, diagnostics: &mut Diagnostics) {
     let View { before: Some(prior), desired, known, .. } = view else { return };
     for (attribute, current, configured) in [
         (Common::NAME, prior.name.to_string(), desired.name.to_string()),
@@ -24,7 +24,7 @@ pub(super) fn refuse(view: &View, problems: &mut Problems) {
         (Config::PROVISIONER_NAME, prior.provisioner.clone(), desired.provisioner.clone()),
     ] {
         if current != configured {
-            problems.error(
+            diagnostics.error(
                 attribute,
                 format!("{attribute} cannot be changed"),
                 format!(
@@ -36,7 +36,7 @@ pub(super) fn refuse(view: &View, problems: &mut Problems) {
     }
     let is_restored = desired.restore.is_some() && copies::source(prior, known).is_none();
     if prior.leaving(desired).len() == prior.nodes.len() && !is_restored {
-        problems.error(
+        diagnostics.error(
             Common::NODES,
             "The CA cannot move in one apply",
             "This change would remove every host that has the CA's keys. First add the new host \
@@ -48,13 +48,13 @@ pub(super) fn refuse(view: &View, problems: &mut Problems) {
 }
 
 /// Warns about each removed node whose copy of the keys the apply may be unable to delete.
-pub(super) fn warn_of_abandoned_keys(view: &View, problems: &mut Problems) {
+pub(super) fn warn_of_abandoned_keys(view: &View, diagnostics: &mut Diagnostics) {
     let Some(prior) = &view.before else { return };
     for key in view.leaving_unobserved().keys() {
         let summary = format!("CA {}: its keys may stay on {}", prior.name, prior.label(key));
         let detail = "If that host is still unreachable, the apply cannot remove them. Read access \
                       to its disk is enough to issue certificates that the CA's clusters accept.";
-        problems.warning(Common::NODES, summary, detail).hint(
+        diagnostics.warning(Common::NODES, summary, detail).hint(
             "Erase that disk. If you cannot, follow \"Rotate the CA\" in the guide \
              \"Certificates\" after this apply.",
         );
@@ -74,19 +74,19 @@ mod tests {
         name::NodeKey,
         observation::facts::{Fact, HostFacts},
     };
-    use model::Problem;
+    use model::Diagnostic;
 
     fn check(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut other = config();
         change(&mut other);
-        let mut problems = Problems::default();
+        let mut diagnostics = Diagnostics::default();
         let view = View::of(read(&other), Observed::default());
-        refuse(&View { before: Some(read(&config())), ..view }, &mut problems);
-        let line = |problem: Problem| {
-            assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
-            format!("{}: {}", problem.path.dotted(), problem.summary)
+        refuse(&View { before: Some(read(&config())), ..view }, &mut diagnostics);
+        let line = |diagnostic: Diagnostic| {
+            assert!(diagnostic.is_error() && diagnostic.detail().ends_with("Nothing was changed."));
+            format!("{}: {}", diagnostic.path.dotted(), diagnostic.summary)
         };
-        problems.0.into_iter().map(line).collect()
+        diagnostics.0.into_iter().map(line).collect()
     }
 
     #[test]
@@ -130,9 +130,9 @@ mod tests {
                 known: Observed::of([(NodeKey::parse("2").expect("a key"), standby)].into()),
                 ..View::of(with_standby("10.0.1.21"), Observed::default())
             };
-            let mut problems = Problems::default();
-            warn_of_abandoned_keys(&view, &mut problems);
-            let warnings = problems.0.into_iter().map(|problem| problem.summary);
+            let mut diagnostics = Diagnostics::default();
+            warn_of_abandoned_keys(&view, &mut diagnostics);
+            let warnings = diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary);
             departures(&view).into_iter().chain(warnings).collect::<Vec<_>>()
         };
         let step = "remove the CA from node 2 (10.0.1.20), which 10.0.1.21 replaces";

@@ -1,6 +1,6 @@
 //! The checks of a CA, each with the stages at which it runs.
 
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 
 use super::{
     admission::admit, change, desired::View, former_host, machine::check_machines, origin_checks,
@@ -41,35 +41,35 @@ pub(super) const CHECKS: [Check<View>; 20] = [
     row(&[Stage::Read], warnings),
 ];
 
-fn new_hosts(view: &View, problems: &mut Problems) {
-    admit(&view.desired, &view.observed, view.own_id(), problems);
+fn new_hosts(view: &View, diagnostics: &mut Diagnostics) {
+    admit(&view.desired, &view.observed, view.own_id(), diagnostics);
 }
 
-fn joining_hosts(view: &View, problems: &mut Problems) {
+fn joining_hosts(view: &View, diagnostics: &mut Diagnostics) {
     let mut new = view.desired.clone();
     new.nodes.retain(|key, _| view.joining.contains(key));
-    admit(&new, &view.observed, Some(&view.desired.id), problems);
+    admit(&new, &view.observed, Some(&view.desired.id), diagnostics);
 }
 
-fn warn_of_other_root(view: &View, problems: &mut Problems) {
-    if let Some(problem) = other_root(&view.desired, &view.observed) {
-        problems.push(problem).severity = Severity::Warning;
+fn warn_of_other_root(view: &View, diagnostics: &mut Diagnostics) {
+    if let Some(diagnostic) = other_root(&view.desired, &view.observed) {
+        diagnostics.push(diagnostic).severity = Severity::Warning;
     }
 }
 
-fn refuse_other_root(view: &View, problems: &mut Problems) {
-    problems.0.extend(other_root(&view.desired, &view.observed));
+fn refuse_other_root(view: &View, diagnostics: &mut Diagnostics) {
+    diagnostics.0.extend(other_root(&view.desired, &view.observed));
 }
 
-fn changed_machines(view: &View, problems: &mut Problems) {
+fn changed_machines(view: &View, diagnostics: &mut Diagnostics) {
     if view.connection_changed {
-        check_machines(view, problems);
+        check_machines(view, diagnostics);
     }
 }
 
 /// Handles the remains of an unfinished creation with different settings. They can be removed
 /// unless the CA has already issued certificates.
-fn unfinished_creation(view: &View, problems: &mut Problems) {
+fn unfinished_creation(view: &View, diagnostics: &mut Diagnostics) {
     let (desired, name) = (&view.desired, &view.desired.name);
     for (key, fact) in &view.observed.hosts {
         let Some(host) = fact.known() else { continue };
@@ -81,7 +81,7 @@ fn unfinished_creation(view: &View, problems: &mut Problems) {
         let consumers = host.ca.as_ref().map(|ca| ca.consumers.join(", "));
         let label = desired.label(key);
         match consumers.filter(|consumers| !consumers.is_empty()) {
-            Some(consumers) => problems
+            Some(consumers) => diagnostics
                 .error(
                     Common::NAME,
                     format!("An unfinished creation of CA {name} is in use"),
@@ -94,7 +94,7 @@ fn unfinished_creation(view: &View, problems: &mut Problems) {
                 )
                 .hint("Restore the previous settings and apply to complete the creation."),
             None => {
-                problems.warning(
+                diagnostics.warning(
                     Common::NAME,
                     format!("An unfinished creation of CA {name} will be removed first"),
                     format!(
@@ -110,7 +110,7 @@ fn unfinished_creation(view: &View, problems: &mut Problems) {
 }
 
 /// Detects a host that has this CA but whose ledger has no entry for it.
-fn forgotten(view: &View, problems: &mut Problems) {
+fn forgotten(view: &View, diagnostics: &mut Diagnostics) {
     let Some(root) = &view.desired.root_fingerprint else {
         return;
     };
@@ -124,7 +124,7 @@ fn forgotten(view: &View, problems: &mut Problems) {
     let mut hosts = view.observed.hosts.iter();
     if let Some((key, _)) = hosts.find(|(_, fact)| fact.known().is_some_and(has_unrecorded_ca)) {
         let what = format!("CA {}", view.desired.name);
-        creation::forgotten(&what, &view.desired.nodes[key].host, "", problems);
+        creation::forgotten(&what, &view.desired.nodes[key].host, "", diagnostics);
     }
 }
 
@@ -151,8 +151,8 @@ mod tests {
         view.desired.root_fingerprint = root;
         change(&mut view, &mut host);
         view.observed = observation_of(host);
-        let problems = Desired::check(stage, &view).0.into_iter();
-        problems.map(|problem| problem.summary).collect()
+        let diagnostics = Desired::check(stage, &view).0.into_iter();
+        diagnostics.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{
     config::{
@@ -82,24 +82,24 @@ impl Desired {
         config: &Config,
         certificates: &Certificates,
         archives: &Archives,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
         let (entries, active) = (&config.common.nodes, config.active_node.or_default());
         let mut name = |attribute: AttributeName, text: &str| {
             Name::parse(text)
                 .map_err(|error| {
-                    problems.error(attribute, "Invalid name", format!("{error}."));
+                    diagnostics.error(attribute, "Invalid name", format!("{error}."));
                 })
                 .ok()
         };
         let parsed = name(Common::NAME, &config.common.name.or_default());
         let instance = config.instance.as_deref().map(|text| name(Config::INSTANCE, text));
-        let nodes = node::resolve(entries, problems);
+        let nodes = node::resolve(entries, diagnostics);
         if entries.is_empty() {
-            problems.error(Common::NODES, "No nodes", "A CA needs at least one node.");
+            diagnostics.error(Common::NODES, "No nodes", "A CA needs at least one node.");
         }
         if !entries.contains_key(&active) {
-            problems.error(
+            diagnostics.error(
                 Config::ACTIVE_NODE,
                 "No such node",
                 format!(
@@ -113,23 +113,27 @@ impl Desired {
             .cloned()
             .map_or(Some(9000), |number| u16::try_from(number).ok().filter(|port| *port > 0));
         if port.is_none() {
-            problems.error(Config::PORT, "Invalid port", "The port must be between 1 and 65535.");
+            diagnostics.error(
+                Config::PORT,
+                "Invalid port",
+                "The port must be between 1 and 65535.",
+            );
         }
         let provisioner =
             config.provisioner_name.cloned().unwrap_or_else(|| "etcd-provisioner".to_owned());
         if provisioner.is_empty() {
-            problems.error(
+            diagnostics.error(
                 Config::PROVISIONER_NAME,
                 "Invalid name",
                 "provisioner_name must not be empty.",
             );
         }
-        let lifetimes = read_lifetimes(config, problems);
-        let may_issue = read_may_issue(config, problems);
-        check_previous_unit(config, certificates, problems);
-        check_domain(config.certificate_domain.as_deref(), problems);
-        let origin = Origin::read(config, certificates, problems);
-        if problems.has_errors() {
+        let lifetimes = read_lifetimes(config, diagnostics);
+        let may_issue = read_may_issue(config, diagnostics);
+        check_previous_unit(config, certificates, diagnostics);
+        check_domain(config.certificate_domain.as_deref(), diagnostics);
+        let origin = Origin::read(config, certificates, diagnostics);
+        if diagnostics.has_errors() {
             return None;
         }
         Some(Self {
@@ -252,7 +256,7 @@ impl Desired {
 }
 
 /// The minimum, default and maximum lifetime.
-fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
+fn read_lifetimes(config: &Config, diagnostics: &mut Diagnostics) -> [String; 3] {
     let lifetimes = [
         (Config::MIN_LIFETIME, &config.min_lifetime, "1h"),
         (Config::DEFAULT_LIFETIME, &config.default_lifetime, "17520h"),
@@ -261,7 +265,7 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
     .map(|(attribute, text, default)| {
         let text = text.cloned().unwrap_or_else(|| default.to_owned());
         if duration::milliseconds(&text).is_none() {
-            problems.error(
+            diagnostics.error(
                 attribute,
                 "Invalid lifetime",
                 format!(
@@ -277,7 +281,7 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
     if let (Some(min), Some(default), Some(max)) = (min, default, max)
         && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
     {
-        problems.error(
+        diagnostics.error(
             Config::DEFAULT_LIFETIME,
             "Inconsistent lifetimes",
             format!(
@@ -290,7 +294,11 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
     lifetimes
 }
 
-fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &mut Problems) {
+fn check_previous_unit(
+    config: &Config,
+    certificates: &Certificates,
+    diagnostics: &mut Diagnostics,
+) {
     let Some(unit) = config.take_over_unit.known() else {
         return;
     };
@@ -301,19 +309,19 @@ fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &
     let instance = config.instance.as_deref().and_then(|text| Name::parse(text).ok());
     if !is_name {
         let detail = format!("{unit:?} is not the name of a service, such as \"step-ca.service\".");
-        problems.error(Config::TAKE_OVER_UNIT, "Invalid unit name", detail);
+        diagnostics.error(Config::TAKE_OVER_UNIT, "Invalid unit name", detail);
     } else if *certificates != Certificates::default()
         || !config.import_certificate_file.is_null()
         || !config.import_key_file.is_null()
     {
-        problems.error(
+        diagnostics.error(
             Config::TAKE_OVER_UNIT,
             "take_over_unit conflicts with an import or a parent CA",
             "A CA that is taken over keeps its own keys and root. Remove the import_ attributes, \
              parent_root and signed_chain.",
         );
     } else if *unit == names::unit(instance.as_ref()) {
-        problems
+        diagnostics
             .error(
                 Config::INSTANCE,
                 format!("The CA needs a unit other than {unit}"),
@@ -324,20 +332,20 @@ fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &
 }
 
 /// These names go into sudoers rules, where anything but a plain word could grant extra rights.
-fn read_may_issue(config: &Config, problems: &mut Problems) -> BTreeMap<String, Vec<String>> {
+fn read_may_issue(config: &Config, diagnostics: &mut Diagnostics) -> BTreeMap<String, Vec<String>> {
     let clusters = config.may_issue.or_default().into_iter();
     let may_issue: BTreeMap<_, _> =
         clusters.map(|(cluster, users)| (cluster, users.to_vec())).collect();
     for (cluster, users) in &may_issue {
         if let Err(error) = Name::parse(cluster) {
-            problems.error(Config::MAY_ISSUE, "Invalid cluster name", format!("{error}."));
+            diagnostics.error(Config::MAY_ISSUE, "Invalid cluster name", format!("{error}."));
         }
         for user in users {
             if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {
                 let detail = format!(
                     "{user:?} is neither a user such as \"ada\" nor a group such as \"%oncall\"."
                 );
-                problems.error(Config::MAY_ISSUE, "Invalid user", detail);
+                diagnostics.error(Config::MAY_ISSUE, "Invalid user", detail);
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::unit_state::{ActiveState, UnitFileState};
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use super::{Certificates, Config, Desired, Manifest, Observed, directory, unit, unit_file};
 use crate::{
@@ -32,15 +32,15 @@ pub(crate) fn config() -> Config {
     }
 }
 
-pub(super) fn problems(config: &Config) -> Vec<Problem> {
-    problems_with(config, &Certificates::default())
+pub(super) fn validate(config: &Config) -> Vec<Diagnostic> {
+    validate_with(config, &Certificates::default())
 }
 
-pub(super) fn problems_with(config: &Config, certificates: &Certificates) -> Vec<Problem> {
-    let mut problems = Problems::default();
-    let desired = Desired::read(config, certificates, &Archives::default(), &mut problems);
-    assert_eq!(desired.is_none(), problems.has_errors());
-    problems.0
+pub(super) fn validate_with(config: &Config, certificates: &Certificates) -> Vec<Diagnostic> {
+    let mut diagnostics = Diagnostics::default();
+    let desired = Desired::read(config, certificates, &Archives::default(), &mut diagnostics);
+    assert_eq!(desired.is_none(), diagnostics.has_errors());
+    diagnostics.0
 }
 
 pub(crate) fn read(config: &Config) -> Desired {
@@ -48,9 +48,9 @@ pub(crate) fn read(config: &Config) -> Desired {
 }
 
 pub(super) fn read_with(config: &Config, certificates: &Certificates) -> Desired {
-    let mut problems = Problems::default();
-    let desired = Desired::read(config, certificates, &Archives::default(), &mut problems);
-    let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
+    let mut diagnostics = Diagnostics::default();
+    let desired = Desired::read(config, certificates, &Archives::default(), &mut diagnostics);
+    let mut desired = desired.unwrap_or_else(|| panic!("{diagnostics:?}"));
     desired.id = "0123456789abcdef".to_owned();
     desired
 }

@@ -5,7 +5,7 @@
 //! the most recent copy. The standby would be overwritten with it, and a `restore` block would be
 //! ignored. The next backup would then make that copy `latest`.
 
-use model::Problems;
+use model::Diagnostics;
 use semver::Version;
 
 use super::{Desired, View, copies};
@@ -48,7 +48,7 @@ fn lacks_changes(host: &HostFacts, current: &HostFacts) -> bool {
 
 /// Accepts that copy only if no better source can exist. The view must have the facts of the new
 /// hosts.
-pub fn refuse_former_host(view: &View, problems: &mut Problems) {
+pub fn refuse_former_host(view: &View, diagnostics: &mut Diagnostics) {
     let View { before: Some(before), desired, observed, known, .. } = view else { return };
     let generation = |host: &HostFacts| Generation::number_of(host.generation.as_ref(), &before.id);
     let joining = desired.joining(before);
@@ -90,7 +90,7 @@ pub fn refuse_former_host(view: &View, problems: &mut Problems) {
     } else {
         return;
     };
-    problems
+    diagnostics
         .error(
             Common::NODES.key(key.as_str()),
             format!("An outdated copy of CA {} is on {address}", desired.name),
@@ -120,9 +120,9 @@ mod tests {
     }
 
     fn hint(view: &View) -> Option<String> {
-        let mut problems = Problems::new();
-        refuse_former_host(view, &mut problems);
-        problems.0.pop().map(|problem| problem.hint)
+        let mut diagnostics = Diagnostics::new();
+        refuse_former_host(view, &mut diagnostics);
+        diagnostics.0.pop().map(|diagnostic| diagnostic.hint)
     }
 
     fn is_refused(change: impl Fn(&mut Desired, &mut HostFacts, &mut HostFacts)) -> bool {

@@ -1,7 +1,7 @@
 //! Checks that a node's host is still the machine with the CA's keys. If no other copy exists, a
 //! different machine cannot serve the CA.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     copies,
@@ -12,13 +12,13 @@ use crate::config::{common::Common, node::NodeConfig};
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the
 /// keys.
-pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
+pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Diagnostics {
     let holders = before
         .nodes
         .keys()
         .filter(|key| known.host(key).and_then(|host| copies::ca(before, host)).is_some());
-    let (holders, mut problems) =
-        (holders.map(ToString::to_string).collect::<Vec<_>>(), Problems::default());
+    let (holders, mut diagnostics) =
+        (holders.map(ToString::to_string).collect::<Vec<_>>(), Diagnostics::default());
     if !holders.is_empty() && holders.iter().all(|key| nodes.contains(key)) {
         let detail = format!(
             "This run may replace or destroy the machines of nodes {}, and no other host is known \
@@ -28,7 +28,7 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
         let hint = "Add a standby on another machine to nodes, and apply that first. If the \
                     machines keep their disks, or you will restore the CA from a backup, unset \
                     machine on those nodes, and apply the machines first with -target=MACHINES.";
-        problems
+        diagnostics
             .error(
                 Common::NODES,
                 format!("CA {} could lose its keys in this run", before.name),
@@ -36,11 +36,11 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
             )
             .hint(hint);
     }
-    problems
+    diagnostics
 }
 
 /// Reports each node whose host is now a different machine.
-pub(super) fn check_machines(view: &View, problems: &mut Problems) {
+pub(super) fn check_machines(view: &View, diagnostics: &mut Diagnostics) {
     let View { desired, observed, known: before, .. } = view;
     for (key, node) in &desired.nodes {
         // The keys are available: they were copied, or they come from a backup.
@@ -52,7 +52,7 @@ pub(super) fn check_machines(view: &View, problems: &mut Problems) {
         };
         let is_known = !now.machine_id.is_empty() && !known.machine_id.is_empty();
         if is_known && now.machine_id != known.machine_id {
-            problems.error(
+            diagnostics.error(
                 NodeConfig::path(key, NodeConfig::HOST),
                 format!("Host {} is not the machine of node \"{key}\"", node.host),
                 format!(
@@ -79,10 +79,10 @@ mod tests {
         let mut other = bare();
         other.machine_id = "machine-9".to_owned();
         for (now, errors) in [(before.clone(), 0), (lost(), 0), (observation_of(other), 1)] {
-            let mut problems = Problems::default();
+            let mut diagnostics = Diagnostics::default();
             let view = View { known: before.clone(), ..View::of(desired.clone(), now.clone()) };
-            check_machines(&view, &mut problems);
-            assert_eq!(problems.0.len(), errors, "{now:?}");
+            check_machines(&view, &mut diagnostics);
+            assert_eq!(diagnostics.0.len(), errors, "{now:?}");
         }
     }
 

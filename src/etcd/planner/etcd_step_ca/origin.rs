@@ -1,6 +1,6 @@
 //! Where a CA's key comes from and who certifies it: the CA itself, a parent CA, or an import.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use super::config::Config;
 use crate::{
@@ -41,7 +41,7 @@ impl Origin {
     pub(super) fn read(
         config: &Config,
         certificates: &Certificates,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Self {
         let root = certificates.parent_root.as_ref();
         let mut chain = certificates.signed_chain.clone();
@@ -50,10 +50,10 @@ impl Origin {
             chain.pop_if(|last| root.is_some_and(|root| root.fingerprint == last.fingerprint));
         }
         match root {
-            Some(root) => check_chain(&chain, root, problems),
+            Some(root) => check_chain(&chain, root, diagnostics),
             None if chain.is_empty() => {}
             None => {
-                problems.error(
+                diagnostics.error(
                     Config::SIGNED_CHAIN,
                     "signed_chain requires parent_root",
                     "Set parent_root to the root certificate that the chain leads to.",
@@ -63,7 +63,7 @@ impl Origin {
         Self {
             parent_root: root.cloned(),
             chain,
-            import: read_import(config, certificates, problems),
+            import: read_import(config, certificates, diagnostics),
         }
     }
 
@@ -98,13 +98,13 @@ impl Origin {
 fn read_import(
     config: &Config,
     certificates: &Certificates,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Import> {
     let files = (config.import_certificate_file.known(), config.import_key_file.known());
     match (&certificates.import_certificate, files) {
         (None, (None, None)) => None,
         (Some(certificate), (None, None)) => {
-            check_usable(Config::IMPORT_CERTIFICATE, certificate, problems);
+            check_usable(Config::IMPORT_CERTIFICATE, certificate, diagnostics);
             Some(Import::Inline(Box::new(certificate.clone())))
         }
         (None, (Some(certificate), Some(key))) => {
@@ -114,7 +114,7 @@ fn read_import(
                 let mut parts = path.split('/').skip(1);
                 if !path.starts_with('/') || parts.any(|part| matches!(part, "" | "." | "..")) {
                     let detail = format!("\"{path}\" is not a normalized absolute path.");
-                    problems.error(attribute, "Invalid path", detail);
+                    diagnostics.error(attribute, "Invalid path", detail);
                 }
             }
             Some(Import::Files { certificate: certificate.clone(), key: key.clone() })
@@ -124,7 +124,7 @@ fn read_import(
                 Some(_) => Config::IMPORT_CERTIFICATE_FILE,
                 None => Config::IMPORT_KEY_FILE,
             };
-            problems.error(
+            diagnostics.error(
                 attribute,
                 "Incomplete or conflicting import",
                 "Set either import_certificate and import_key, or import_certificate_file and \
@@ -136,7 +136,11 @@ fn read_import(
 }
 
 /// Checks that a certificate can stand above the certificates of members and clients.
-pub fn check_usable(attribute: AttributeName, certificate: &Certificate, problems: &mut Problems) {
+pub fn check_usable(
+    attribute: AttributeName,
+    certificate: &Certificate,
+    diagnostics: &mut Diagnostics,
+) {
     let detail = if !certificate.is_ca {
         "It needs the basic constraint CA:TRUE and, if it has a key usage, keyCertSign."
     } else if certificate.name_constraints.permitted.contains(&Subtree::Subject) {
@@ -148,7 +152,7 @@ pub fn check_usable(attribute: AttributeName, certificate: &Certificate, problem
         return;
     };
     let summary = format!("{} cannot be a CA for etcd", certificate.subject);
-    problems.error(attribute, summary, detail);
+    diagnostics.error(attribute, summary, detail);
 }
 
 /// Checks that a certificate is valid at `now_ms`.
@@ -156,10 +160,10 @@ pub fn check_period(
     attribute: AttributeName,
     certificate: &Certificate,
     now_ms: i64,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if !(certificate.not_before_ms..certificate.not_after_ms).contains(&now_ms) {
-        problems.error(
+        diagnostics.error(
             attribute,
             format!("{} is not currently valid", certificate.subject),
             format!(
@@ -172,13 +176,13 @@ pub fn check_period(
     }
 }
 
-fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problems) {
-    check_usable(Config::PARENT_ROOT, root, problems);
+fn check_chain(chain: &[Certificate], root: &Certificate, diagnostics: &mut Diagnostics) {
+    check_usable(Config::PARENT_ROOT, root, diagnostics);
     let issuers = chain.iter().skip(1).chain([root]);
     for ((certificate, issuer), below) in chain.iter().zip(issuers).zip(1_u32..) {
-        check_usable(Config::SIGNED_CHAIN, certificate, problems);
+        check_usable(Config::SIGNED_CHAIN, certificate, diagnostics);
         if !certificate.signers.contains(&issuer.fingerprint) {
-            problems.error(
+            diagnostics.error(
                 Config::SIGNED_CHAIN,
                 "signed_chain does not lead to parent_root",
                 format!(
@@ -188,7 +192,7 @@ fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problem
                 ),
             );
         } else if let Some(length) = issuer.path_length.filter(|length| *length < below) {
-            problems.error(
+            diagnostics.error(
                 Config::SIGNED_CHAIN,
                 format!("{} may not certify this CA", issuer.subject),
                 format!(
@@ -201,7 +205,11 @@ fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problem
 }
 
 /// Checks that the signed intermediate can stand in for `root`, the CA's own trust anchor.
-pub(super) fn check_same_ca(signed: &Certificate, root: &Certificate, problems: &mut Problems) {
+pub(super) fn check_same_ca(
+    signed: &Certificate,
+    root: &Certificate,
+    diagnostics: &mut Diagnostics,
+) {
     let key_ids = signed.key_id.as_ref().zip(root.key_id.as_ref());
     let why = if signed.public_key != root.public_key {
         "It certifies a different key. Have intermediate_csr signed.".to_owned()
@@ -219,7 +227,7 @@ pub(super) fn check_same_ca(signed: &Certificate, root: &Certificate, problems: 
     } else {
         return;
     };
-    problems.error(
+    diagnostics.error(
         Config::SIGNED_CHAIN,
         "The first certificate of signed_chain is not for this CA",
         format!("{why} Nothing was changed."),

@@ -1,6 +1,6 @@
 //! Checks of a CA's origin that need its state or its hosts.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     config::Config,
@@ -17,17 +17,17 @@ pub struct Answers {
 }
 
 /// step-ca does not start if it may not certify its own names.
-pub(super) fn check_names(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_names(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     for (attribute, certificate) in view.desired.origin.certificates() {
-        certificate.check_names(attribute, &view.desired.dns_names(), problems);
+        certificate.check_names(attribute, &view.desired.dns_names(), diagnostics);
     }
 }
 
 /// Checks what a creation would import, and that it has no chain yet.
-pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_creation(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     let (desired, origin) = (&view.desired, &view.desired.origin);
     if origin.intermediate().is_some() {
-        problems.error(
+        diagnostics.error(
             Config::SIGNED_CHAIN,
             "signed_chain cannot be set when the CA is created",
             "Apply without signed_chain, have intermediate_csr signed, and then set it. Nothing \
@@ -39,7 +39,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     };
     match &origin.import {
         Some(Import::Inline(certificate)) => {
-            check_period(Config::IMPORT_CERTIFICATE, certificate, host.now_ms, problems);
+            check_period(Config::IMPORT_CERTIFICATE, certificate, host.now_ms, diagnostics);
         }
         Some(Import::Files { certificate, key }) => {
             let fact = host.certificates.get(certificate);
@@ -56,7 +56,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
                 ),
                 Some(_) => return,
             };
-            problems.error(
+            diagnostics.error(
                 attribute,
                 format!("Cannot import the CA on {}", desired.label(&desired.active)),
                 format!("{why}. Nothing was changed."),
@@ -67,7 +67,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
 }
 
 /// Rejects a change of the CA's key, and a chain that does not fit the CA.
-pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     let (Some(before), origin) = (&view.before, &view.desired.origin) else {
         return;
     };
@@ -86,7 +86,7 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
         _ => None,
     };
     if let Some(attribute) = attribute {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} applies only to a new CA"),
@@ -99,13 +99,13 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
         return;
     };
     if let Some(root) = &view.desired.root {
-        check_same_ca(signed, root, problems);
+        check_same_ca(signed, root, diagnostics);
     }
     // An installed chain that has expired must not block other changes.
     let is_installed = cas().any(|ca| ca.intermediate_fingerprint == signed.fingerprint);
     if let Some(now_ms) = view.answers.now_ms.filter(|_| !is_installed) {
         for certificate in origin.chain.iter().chain(&origin.parent_root) {
-            check_period(Config::SIGNED_CHAIN, certificate, now_ms, problems);
+            check_period(Config::SIGNED_CHAIN, certificate, now_ms, diagnostics);
         }
     }
 }

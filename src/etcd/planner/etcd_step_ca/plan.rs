@@ -1,6 +1,6 @@
 //! Orders the steps that the findings call for.
 
-use model::Problem;
+use model::Diagnostic;
 
 use super::{
     desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
@@ -9,7 +9,7 @@ use crate::{lifecycle::finding::Cause, name::NodeKey, observation::facts::Fact};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
-    if let Some(Problem { summary, .. }) = other_root(desired, observed) {
+    if let Some(Diagnostic { summary, .. }) = other_root(desired, observed) {
         return (Vec::new(), vec![summary]);
     }
     let (mut steps, mut blocked) = (Vec::new(), Vec::new());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problem, Problems};
+use model::{AttributeName, Diagnostic, Diagnostics};
 
 use super::{
     checks::CHECKS,
@@ -51,7 +51,7 @@ impl OnHosts for Desired {
         &self.name
     }
 
-    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
+    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Diagnostics {
         machine::check_loss(self, nodes, known)
     }
 
@@ -124,7 +124,7 @@ impl OnHosts for Desired {
         steps
     }
 
-    fn check(stage: Stage, view: &View) -> Problems {
+    fn check(stage: Stage, view: &View) -> Diagnostics {
         check::run(&CHECKS, stage, view)
     }
 
@@ -171,7 +171,7 @@ impl OnHosts for Desired {
 
     fn drift(&self, observed: &Observed) -> Vec<String> {
         // With a different root, the rest of the CA is not ours either.
-        if let Some(Problem { summary, .. }) = other_root(self, observed) {
+        if let Some(Diagnostic { summary, .. }) = other_root(self, observed) {
             return vec![summary];
         }
         finding::drift(self, observed, |key, _| findings(self, observed, key))
@@ -194,7 +194,7 @@ impl OnHosts for Desired {
     }
 
     fn status(&self, observed: &Observed) -> String {
-        if let Some(Problem { summary, .. }) = other_root(self, observed) {
+        if let Some(Diagnostic { summary, .. }) = other_root(self, observed) {
             return summary;
         }
         let label = self.label(&self.active);

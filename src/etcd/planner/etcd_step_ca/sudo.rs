@@ -60,7 +60,7 @@ pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<Cause> {
 mod tests {
     use super::*;
     use crate::{
-        etcd_step_ca::fixture::{config, lost, problems, read},
+        etcd_step_ca::fixture::{config, lost, read, validate},
         lifecycle::on_hosts::OnHosts,
     };
 
@@ -86,7 +86,7 @@ mod tests {
             ("k8s", "%"),
             ("k8s", "a\" ALL=ALL\n#"),
         ] {
-            assert_eq!(problems(&with(cluster, user)).len(), 1, "{cluster} {user}");
+            assert_eq!(validate(&with(cluster, user)).len(), 1, "{cluster} {user}");
         }
         assert_eq!(file(&read(&config())), None);
     }

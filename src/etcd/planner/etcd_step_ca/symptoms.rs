@@ -1,6 +1,6 @@
 //! The problems of a CA (see [`crate::symptom`]).
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::{
     copies,
@@ -148,11 +148,11 @@ pub(super) fn impact(desired: &Desired, key: &NodeKey, observed: &Observed) -> I
 }
 
 /// The warnings of a refresh.
-pub(super) fn warnings(view: &View, problems: &mut Problems) {
-    symptoms::warn(view, problems);
+pub(super) fn warnings(view: &View, diagnostics: &mut Diagnostics) {
+    symptoms::warn(view, diagnostics);
     let mut later = Expiry::all(&view.desired, &view.observed);
     later.retain(|one| (SOON_DAYS..NOTICE_DAYS).contains(&one.days()) && !one.is_signed_by_parent);
-    problems.extend(view.desired.warnings(later.into_iter().map(Expiry::symptom)));
+    diagnostics.extend(view.desired.warnings(later.into_iter().map(Expiry::symptom)));
 }
 
 #[cfg(test)]
@@ -169,9 +169,9 @@ mod tests {
             let ca = host.ca.as_mut().expect("a CA");
             ca.root_not_after_ms = host.now_ms + 4000 * DAY_MS;
             ca.intermediate_not_after_ms = host.now_ms + days * DAY_MS;
-            let mut problems = Problems::default();
-            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
-            let summaries = problems.0.into_iter().map(|problem| problem.summary);
+            let mut diagnostics = Diagnostics::default();
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut diagnostics);
+            let summaries = diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary);
             summaries.collect::<Vec<_>>()
         };
         assert_eq!(warn(400), Vec::<String>::new());
@@ -194,9 +194,9 @@ mod tests {
     fn an_overriding_drop_in_causes_a_warning_but_no_restart() {
         let desired = read(&config());
         let warn = |host| {
-            let mut problems = Problems::default();
-            warnings(&View::of(desired.clone(), observation_of(host)), &mut problems);
-            problems.0.len()
+            let mut diagnostics = Diagnostics::default();
+            warnings(&View::of(desired.clone(), observation_of(host)), &mut diagnostics);
+            diagnostics.0.len()
         };
         let mut host = host(&desired);
         assert_eq!(warn(host.clone()), 0);

@@ -1,6 +1,6 @@
 //! Checks the free disk space on a host.
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 use crate::{
     observation::facts::HostFacts,
@@ -53,20 +53,20 @@ pub(crate) fn check(
     host: &HostFacts,
     needs: &[(&str, u64)],
     place: &Path,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     for (path, bytes) in needs {
         let Some(space) = host.space.get(*path) else {
             continue;
         };
         if space.read_only {
-            problems.error(
+            diagnostics.error(
                 place.clone(),
                 format!("{path} on {name} is read-only"),
                 "Mount it read-write. Nothing was changed.",
             );
         } else if space.free_bytes < *bytes {
-            problems.error(
+            diagnostics.error(
                 place.clone(),
                 format!("Not enough free space in {path} on {name}"),
                 format!(
@@ -78,7 +78,7 @@ pub(crate) fn check(
             );
         }
         if space.noexec && *path == BINARIES.0 {
-            problems.error(
+            diagnostics.error(
                 place.clone(),
                 format!("{path} on {name} is mounted noexec"),
                 "The provider installs its binaries there. Mount it without noexec. Nothing was \
@@ -96,9 +96,15 @@ mod tests {
     fn problems_of(space: SpaceFact) -> Vec<String> {
         let mut host = HostFacts::default();
         host.space.insert(BINARIES.0.to_owned(), space);
-        let mut problems = Problems::default();
-        check("h", &host, &[BINARIES, DATA], &crate::config::node::NODES.key("1"), &mut problems);
-        problems.0.into_iter().map(|problem| problem.summary).collect()
+        let mut diagnostics = Diagnostics::default();
+        check(
+            "h",
+            &host,
+            &[BINARIES, DATA],
+            &crate::config::node::NODES.key("1"),
+            &mut diagnostics,
+        );
+        diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

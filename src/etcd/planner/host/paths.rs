@@ -1,6 +1,6 @@
 //! Validates host paths that the user chooses for files that root writes.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::observation::facts::HostFacts;
 
@@ -32,7 +32,7 @@ pub(crate) fn check(
     path: &str,
     who: &str,
     near: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> bool {
     if !is_plain(path) {
         let detail = format!(
@@ -40,7 +40,7 @@ pub(crate) fn check(
              underscores.{}",
             spelling(path)
         );
-        problems.error(attribute, "Invalid path", detail);
+        diagnostics.error(attribute, "Invalid path", detail);
         return false;
     }
     let is_below = |directory: &&&str| {
@@ -49,7 +49,7 @@ pub(crate) fn check(
     };
     if let Some(place) = UNUSABLE.iter().find(is_below) {
         let detail = format!("{who} cannot use {place}. Choose a path such as {near}.");
-        problems.error(attribute, "Unusable directory", detail);
+        diagnostics.error(attribute, "Unusable directory", detail);
         return false;
     }
     true
@@ -62,14 +62,14 @@ pub(crate) fn check_root_only(
     path: &str,
     name: &str,
     host: &HostFacts,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let open = parents(path).find(|directory| {
         let fact = host.files.get(*directory);
         fact.is_some_and(|fact| fact.user != "root" || fact.mode & 0o022 != 0)
     });
     if let Some(directory) = open {
-        problems.error(
+        diagnostics.error(
             attribute,
             format!("{directory} on {name} is writable by users other than root"),
             format!(

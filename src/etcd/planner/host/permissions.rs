@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::observation::facts::{FileFact, FileKind, HostFacts};
 
@@ -60,12 +60,12 @@ pub(crate) fn check_symlinks(
     name: &str,
     host: &HostFacts,
     place: &model::Path,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     for path in ABOVE_BINARIES {
         let link = host.files.get(path).filter(|fact| fact.kind == FileKind::Link);
         if let Some(detail) = link.and_then(|link| unusable_symlink(path, link)) {
-            problems.error(
+            diagnostics.error(
                 place.clone(),
                 format!("Cannot install binaries in {path} on {name}"),
                 detail,

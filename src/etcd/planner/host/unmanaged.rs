@@ -1,7 +1,7 @@
 //! Finds files of other tools at the paths of binaries and units. The helper never replaces them,
 //! so an apply would fail.
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use semver::Version;
 
 use super::permissions::ABOVE_BINARIES;
@@ -29,7 +29,12 @@ fn version_after(path: &str, prefix: &str) -> Option<Version> {
 
 /// Refuses unmanaged files where the binaries of a release, or the link that units start, would be
 /// installed.
-pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problems: &mut Problems) {
+pub(crate) fn check_binaries(
+    name: &str,
+    host: &HostFacts,
+    place: &Path,
+    diagnostics: &mut Diagnostics,
+) {
     for (path, file) in unmanaged(host) {
         let mut projects = PROJECTS.into_iter();
         let project = projects.find(|(parent, _)| version_after(path, parent).is_some());
@@ -42,7 +47,7 @@ pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problem
             let is_complete = binaries.iter().all(exists);
             if is_complete {
                 // The plan has no hashes of the binaries in an archive.
-                problems.warning(
+                diagnostics.warning(
                     place.clone(),
                     format!("{path} on {name} has binaries that this provider did not install"),
                     "The apply uses them if they are identical to those of the release archive, \
@@ -55,7 +60,7 @@ pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problem
             false
         };
         if is_in_the_way {
-            refuse(name, path, place, problems);
+            refuse(name, path, place, diagnostics);
         }
     }
 }
@@ -68,18 +73,18 @@ pub(crate) fn check_units(
     host: &HostFacts,
     is_needed: impl Fn(&str) -> bool,
     place: &Path,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let mut paths = unmanaged(host).map(|(path, _)| path);
     let found = paths.find(|path| path.starts_with(UNITS) && is_needed(path.as_str()));
-    if let Some(path) = found.filter(|_| !problems.has_errors()) {
-        refuse(name, path, place, problems);
+    if let Some(path) = found.filter(|_| !diagnostics.has_errors()) {
+        refuse(name, path, place, diagnostics);
     }
 }
 
 /// Reports a path that the provider needs and that something else occupies.
-pub(crate) fn refuse(name: &str, path: &str, place: &Path, problems: &mut Problems) {
-    problems
+pub(crate) fn refuse(name: &str, path: &str, place: &Path, diagnostics: &mut Diagnostics) {
+    diagnostics
         .error(
             place.clone(),
             format!("{path} on {name} is not managed by this provider"),
@@ -108,10 +113,10 @@ mod tests {
 
     /// Whether each problem is an error.
     fn problems(host: &HostFacts) -> Vec<bool> {
-        let mut problems = Problems::default();
-        check_binaries("a", host, &Path::NONE, &mut problems);
-        check_units("a", host, |path| path.contains("k8s"), &Path::NONE, &mut problems);
-        problems.0.iter().map(model::Problem::is_error).collect()
+        let mut diagnostics = Diagnostics::default();
+        check_binaries("a", host, &Path::NONE, &mut diagnostics);
+        check_units("a", host, |path| path.contains("k8s"), &Path::NONE, &mut diagnostics);
+        diagnostics.0.iter().map(model::Diagnostic::is_error).collect()
     }
 
     #[test]

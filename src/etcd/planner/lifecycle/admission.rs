@@ -1,6 +1,6 @@
 //! Checks that apply to the creation of any resource on hosts.
 
-use model::{Path, Problem, Problems};
+use model::{Diagnostic, Diagnostics, Path};
 
 use crate::{
     config::{common::Common, node::NodeConfig},
@@ -16,7 +16,7 @@ use crate::{
 pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 
 /// Collects the problems that prevent a creation. An unreachable host is only a warning.
-pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn admit<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let mut unreachable = Vec::new();
     for (key, node) in desired.nodes() {
@@ -29,17 +29,17 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
                 continue;
             }
         };
-        check_host(&node.host, host, &place, problems);
+        check_host(&node.host, host, &place, diagnostics);
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
-            refuse_existing(desired, &node.host, problems);
+            refuse_existing(desired, &node.host, diagnostics);
         }
-        unmanaged::check_units(&node.host, host, |_| true, &place, problems);
+        unmanaged::check_units(&node.host, host, |_| true, &place, diagnostics);
     }
     if let Some((_, first)) = unreachable.first() {
         let hosts: Vec<&str> = unreachable.iter().map(|(host, _)| *host).collect();
         let noun = if hosts.len() == 1 { "Host" } else { "Hosts" };
-        problems.warning(
+        diagnostics.warning(
             first.clone(),
             format!("{noun} {} cannot be checked yet", hosts.join(", ")),
             "This is expected if the same apply creates the machines. Otherwise, check the \
@@ -49,21 +49,26 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
 }
 
 /// Refuses unsupported hosts among those that a change adds.
-pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     for key in &view.joining {
         if let Some(host) = view.observed.host(key) {
             let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
             let name = &view.desired.nodes()[key].host;
-            check_host(name, host, &place, problems);
-            unmanaged::check_units(name, host, |_| true, &place, problems);
+            check_host(name, host, &place, diagnostics);
+            unmanaged::check_units(name, host, |_| true, &place, diagnostics);
         }
     }
 }
 
 /// Rejects hosts that the provider does not support.
-pub(crate) fn check_host(name: &str, host: &HostFacts, place: &Path, problems: &mut Problems) {
+pub(crate) fn check_host(
+    name: &str,
+    host: &HostFacts,
+    place: &Path,
+    diagnostics: &mut Diagnostics,
+) {
     if host.init != "systemd" {
-        problems.error(
+        diagnostics.error(
             place.clone(),
             format!("Host {name} does not run systemd"),
             format!(
@@ -72,7 +77,7 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &Path, problems: &
             ),
         );
     } else if host.systemd_version != 0 && host.systemd_version < OLDEST_SYSTEMD {
-        problems.error(
+        diagnostics.error(
             place.clone(),
             format!("systemd on {name} is too old"),
             format!(
@@ -81,10 +86,10 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &Path, problems: &
             ),
         );
     }
-    permissions::check_symlinks(name, host, place, problems);
-    unmanaged::check_binaries(name, host, place, problems);
+    permissions::check_symlinks(name, host, place, diagnostics);
+    unmanaged::check_binaries(name, host, place, diagnostics);
     if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
-        problems.error(
+        diagnostics.error(
             place.clone(),
             format!("Host {name} has an unsupported architecture"),
             format!(
@@ -102,11 +107,11 @@ pub(crate) fn reachable<'a>(
     name: &str,
     when: &str,
     place: &Path,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<&'a HostFacts> {
     if let Fact::Unknown(why) = fact? {
         let cause = format!("{why}. This is expected if the same apply creates the host.");
-        problems.warning(place.clone(), format!("Host {name} cannot be checked {when}"), cause);
+        diagnostics.warning(place.clone(), format!("Host {name} cannot be checked {when}"), cause);
     }
     fact?.known()
 }
@@ -115,13 +120,13 @@ pub(crate) fn reachable<'a>(
 pub(crate) fn refuse_existing<'a, D: OnHosts>(
     desired: &D,
     host: &str,
-    problems: &'a mut Problems,
-) -> &'a mut Problem {
+    diagnostics: &'a mut Diagnostics,
+) -> &'a mut Diagnostic {
     let cause = "This provider created it, but it is not in this state. Nothing was changed.";
     let name = desired.name();
     let hint = import_hint(name, desired.nodes().values().map(|node| node.host.as_str()));
     let summary = format!("{} already exists on {host}", titled::<D>(name.as_str()));
-    let problem = problems.error(Common::NAME, summary, cause);
-    problem.hint(hint);
-    problem
+    let diagnostic = diagnostics.error(Common::NAME, summary, cause);
+    diagnostic.hint(hint);
+    diagnostic
 }

@@ -5,7 +5,7 @@
 //! [`Update::assess`] decides. For example, a change that adds node 4 takes [`Course::InPlace`],
 //! the provider probes that host, and the assessment announces the steps that join it.
 
-use model::{Attr, AttributeName, Path, Problem, Problems};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, Path};
 use planning::text::sentence;
 
 use crate::{
@@ -70,7 +70,7 @@ pub struct Assessment {
     /// The disruptions that the apply may cause.
     pub consent: Consent,
     /// The errors and warnings.
-    pub problems: Problems,
+    pub diagnostics: Diagnostics,
     /// Whether the apply may take more steps, so that `change_plan` is known only after it.
     pub are_steps_open: bool,
     /// Whether `status` is known only after the apply.
@@ -78,8 +78,8 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    fn without_steps(problems: Problems) -> Self {
-        Self { problems, is_status_unknown: true, ..Self::default() }
+    fn without_steps(diagnostics: Diagnostics) -> Self {
+        Self { diagnostics, is_status_unknown: true, ..Self::default() }
     }
 
     /// Sets the planned `change_plan` and `status`.
@@ -102,10 +102,10 @@ impl<D: OnHosts> Creation<D> {
     }
 
     /// `problems` are those of the validation and the observations.
-    pub fn assess(&self, mut problems: Problems) -> Assessment {
-        problems.extend(D::check(Stage::PlanCreation, &self.view));
+    pub fn assess(&self, mut diagnostics: Diagnostics) -> Assessment {
+        diagnostics.extend(D::check(Stage::PlanCreation, &self.view));
         let steps = Some(self.configured.announce_creation(&self.view.answers));
-        Assessment { steps, ..Assessment::without_steps(problems) }
+        Assessment { steps, ..Assessment::without_steps(diagnostics) }
     }
 }
 
@@ -135,40 +135,50 @@ impl<D: OnHosts> Update<D> {
 
     /// `differs` is whether any attribute differs from the state, even one that affects no host.
     /// `problems` are those of the validation and the observations.
-    pub fn assess(&self, course: &Course<D>, differs: bool, mut problems: Problems) -> Assessment {
+    pub fn assess(
+        &self,
+        course: &Course<D>,
+        differs: bool,
+        mut diagnostics: Diagnostics,
+    ) -> Assessment {
         if let Some(before) = &self.before {
             let (nodes, prior) = (&self.configured.nodes, &self.prior.nodes);
             let mut uncertain = nodes.uncertain(prior);
             uncertain.extend(self.machines.to_be_replaced());
             let refusal = before.check_machine_loss(&uncertain, &self.refreshed);
-            problems.extend(name_unknown(refusal, &nodes.unknown_identities(prior)));
+            diagnostics.extend(name_unknown(refusal, &nodes.unknown_identities(prior)));
         }
         match course {
             Course::Unknown(unknown) => {
-                if !problems.has_errors() && !unknown.is_empty() {
-                    problems.push(unannounced::<D>(&self.prior.name.or_default(), unknown));
+                if !diagnostics.has_errors() && !unknown.is_empty() {
+                    diagnostics.push(unannounced::<D>(&self.prior.name.or_default(), unknown));
                 }
-                Assessment { are_steps_open: true, ..Assessment::without_steps(problems) }
+                Assessment { are_steps_open: true, ..Assessment::without_steps(diagnostics) }
             }
             Course::Recreation(creation) => {
-                problems.push(previous_hosts(&creation.configured));
-                creation.assess(problems)
+                diagnostics.push(previous_hosts(&creation.configured));
+                creation.assess(diagnostics)
             }
-            Course::InPlace(view) => self.assess_in_place(view, differs, problems),
+            Course::InPlace(view) => self.assess_in_place(view, differs, diagnostics),
         }
     }
 
     /// The steps, their checks and the consent come from one forecast.
-    fn assess_in_place(&self, view: &View<D>, differs: bool, mut problems: Problems) -> Assessment {
-        problems.extend(D::check(Stage::PlanChange, view));
+    fn assess_in_place(
+        &self,
+        view: &View<D>,
+        differs: bool,
+        mut diagnostics: Diagnostics,
+    ) -> Assessment {
+        diagnostics.extend(D::check(Stage::PlanChange, view));
         let forecast = D::forecast(view);
-        problems.extend(forecast.problems);
+        diagnostics.extend(forecast.diagnostics);
         if !self.configured.forget_unreachable.is_true() {
-            problems.extend(check_departures(view));
+            diagnostics.extend(check_departures(view));
         }
         if let Some(warning) = forecast.refusal {
-            problems.push(warning);
-            return Assessment::without_steps(problems);
+            diagnostics.push(warning);
+            return Assessment::without_steps(diagnostics);
         }
         let (mut steps, mut consent) = (forecast.steps, forecast.consent);
         let place = if view.leaves_first() { 0 } else { steps.len() };
@@ -181,8 +191,8 @@ impl<D: OnHosts> Update<D> {
         let are_steps_open = !self.machines.pending.is_empty();
         if are_steps_open {
             consent.extend(consent_if_rebuilt(view, &self.machines.pending));
-            list_steps(&what, &steps, &mut problems);
-            problems.warning(
+            list_steps(&what, &steps, &mut diagnostics);
+            diagnostics.warning(
                 Path::NONE,
                 format!("{what}: a machine may be replaced"),
                 "A node has a new machine, which has not been observed yet. If the apply finds an \
@@ -203,15 +213,15 @@ impl<D: OnHosts> Update<D> {
         if is_status_unknown || are_steps_open || differs {
             for reason in forecast.blocked {
                 let summary = format!("{what}: part of the change is blocked");
-                problems.warning(Path::NONE, summary, sentence(&reason));
+                diagnostics.warning(Path::NONE, summary, sentence(&reason));
             }
         }
-        Assessment { steps, follows, consent, problems, are_steps_open, is_status_unknown }
+        Assessment { steps, follows, consent, diagnostics, are_steps_open, is_status_unknown }
     }
 }
 
 /// Unknown values keep the plan from listing its steps, so disruptive steps may run unannounced.
-fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Problem {
+fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Diagnostic {
     let names = unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let (verb, effect) = (if unknown.len() == 1 { "is" } else { "are" }, D::POSSIBLE_EFFECT);
     let summary = format!("{}: the steps of this change are not known yet", titled::<D>(name));
@@ -219,13 +229,13 @@ fn unannounced<D: OnHosts>(name: &str, unknown: &[AttributeName]) -> Problem {
         "{names} {verb} known only after apply. The provider will plan the steps during the apply \
          and run them immediately. They may {effect}."
     );
-    Problem::warning(summary, detail).with_hint(
+    Diagnostic::warning(summary, detail).with_hint(
         "To review the steps first, apply the dependencies with -target, and then plan again.",
     )
 }
 
-fn previous_hosts<D: OnHosts>(desired: &D) -> Problem {
-    Problem::warning(
+fn previous_hosts<D: OnHosts>(desired: &D) -> Diagnostic {
+    Diagnostic::warning(
         format!("{}: the previous hosts must stay off", titled::<D>(desired.name().as_str())),
         "One that returns would serve its old data to clients. Its later backups do not count, and \
          it stops uploading them if its helper is from 0.5.0 or later.",
@@ -241,7 +251,7 @@ fn previous_hosts<D: OnHosts>(desired: &D) -> Problem {
 ///
 /// A warning is the only other output that a provider can add to a plan. `what` names the resource,
 /// because the CLI merges warnings with the same summary.
-pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Problems) {
+pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Diagnostics) {
     if steps.is_empty() || diagnostics.has_errors() {
         return;
     }
@@ -266,17 +276,17 @@ mod tests {
     fn assessed(edit: impl FnOnce(&mut Update<Desired>)) -> Assessment {
         let mut update = Update::unchanged(desired(3), observed(&desired(3)));
         edit(&mut update);
-        update.assess(&update.course(), true, Problems::new())
+        update.assess(&update.course(), true, Diagnostics::new())
     }
 
     fn summaries(found: &Assessment) -> Vec<&str> {
-        found.problems.iter().map(|problem| problem.summary.as_str()).collect()
+        found.diagnostics.iter().map(|diagnostic| diagnostic.summary.as_str()).collect()
     }
 
     #[test]
     fn an_unchanged_resource_has_no_unknown_value() {
         let found = assessed(|_| {});
-        assert_eq!((found.steps, found.problems), (None, Problems::new()));
+        assert_eq!((found.steps, found.diagnostics), (None, Diagnostics::new()));
         assert!(!found.is_status_unknown && !found.are_steps_open);
     }
 
@@ -343,7 +353,7 @@ mod tests {
 
     #[test]
     fn lists_the_steps_in_one_warning() {
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         list_steps("Cluster k8s", &steps(&["write", "restart"]), &mut diagnostics);
         let listed: Vec<_> = diagnostics.iter().collect();
         assert_eq!(listed.len(), 1);
@@ -354,7 +364,7 @@ mod tests {
 
     #[test]
     fn lists_nothing_for_an_empty_or_failed_plan() {
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         list_steps("Cluster k8s", &[], &mut diagnostics);
         assert_eq!(diagnostics.iter().count(), 0);
         diagnostics.error(Path::NONE, "Refused", "");

@@ -1,6 +1,6 @@
 //! Tables of checks. Each row lists the stages at which its check runs.
 
-use model::Problems;
+use model::Diagnostics;
 
 /// A point in a resource's lifecycle at which checks run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub(crate) const ALL_WRITES: &[Stage] =
 pub(crate) const JOINS: &[Stage] = &[Stage::PlanJoin, Stage::Change];
 
 /// One check of a resource whose view has the type `V`.
-pub(crate) type Check<V> = Row<fn(&V, &mut Problems)>;
+pub(crate) type Check<V> = Row<fn(&V, &mut Diagnostics)>;
 
 /// A function, and the stages at which it runs.
 pub(crate) struct Row<F> {
@@ -43,32 +43,32 @@ pub(crate) struct Row<F> {
 }
 
 /// A check that runs at these stages.
-pub(crate) const fn row<V>(stages: &'static [Stage], find: fn(&V, &mut Problems)) -> Check<V> {
+pub(crate) const fn row<V>(stages: &'static [Stage], find: fn(&V, &mut Diagnostics)) -> Check<V> {
     Check { stages, find }
 }
 
 /// Runs the checks of a stage.
-pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Problems {
-    run_with(checks, stage, |find, problems| find(view, problems))
+pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Diagnostics {
+    run_with(checks, stage, |find, diagnostics| find(view, diagnostics))
 }
 
 /// The same for checks that take more than a view.
 pub(crate) fn run_with<F>(
     checks: &[Row<F>],
     stage: Stage,
-    call: impl Fn(&F, &mut Problems),
-) -> Problems {
+    call: impl Fn(&F, &mut Diagnostics),
+) -> Diagnostics {
     // Plans and creations report every problem at once. Other stages stop at the first error,
     // because on the wrong hosts every later check would fail too.
     let reports_all = matches!(
         stage,
         Stage::PlanCreation | Stage::PlanChange | Stage::PlanJoin | Stage::Creation
     );
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     for check in checks {
-        if check.stages.contains(&stage) && (reports_all || !problems.has_errors()) {
-            call(&check.find, &mut problems);
+        if check.stages.contains(&stage) && (reports_all || !diagnostics.has_errors()) {
+            call(&check.find, &mut diagnostics);
         }
     }
-    problems
+    diagnostics
 }

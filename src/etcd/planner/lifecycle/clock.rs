@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NodeConfig,
@@ -22,7 +22,7 @@ pub fn warn<D: OnHosts>(
     desired: &D,
     observed: &Observed,
     period_ms: &RangeInclusive<i64>,
-) -> Problems {
+) -> Diagnostics {
     desired.warnings(symptoms(desired, observed, period_ms))
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Display};
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planning::text::ADDRESS;
 
 use crate::{
@@ -73,11 +73,11 @@ pub(crate) fn warn_about_resumption(
     name: impl Display,
     hosts: &Hosts,
     fingerprint: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let journal = unfinished(hosts).filter(|journal| journal.fingerprint == fingerprint);
     if let Some(journal) = journal {
-        problems.warning(
+        diagnostics.warning(
             Common::NAME,
             format!("Resuming an unfinished creation of {what} {name}"),
             format!(
@@ -92,8 +92,8 @@ pub(crate) fn warn_about_resumption(
 
 /// Refuses to change files that are missing from the host's ledger. `fallback` is appended to the
 /// hint, and says how to recreate them if there is no backup.
-pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut Problems) {
-    problems
+pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, diagnostics: &mut Diagnostics) {
+    diagnostics
         .error(
             Path::NONE,
             format!("{what} is missing from the ledger on {host}"),
@@ -151,9 +151,9 @@ mod tests {
         let started = || host(Some("1"), Some("1"));
         let hosts = hosts([started(), started(), started()]);
         let warnings = |fingerprint: &str| {
-            let mut problems = Problems::default();
-            warn_about_resumption("cluster", "k8s", &hosts, fingerprint, &mut problems);
-            problems.0.len()
+            let mut diagnostics = Diagnostics::default();
+            warn_about_resumption("cluster", "k8s", &hosts, fingerprint, &mut diagnostics);
+            diagnostics.0.len()
         };
         assert_eq!((warnings("w"), warnings("other")), (1, 0));
     }

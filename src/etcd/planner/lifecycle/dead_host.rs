@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::Problem;
+use model::Diagnostic;
 
 use super::leave::{self, AsOf, OLDER_HELPER};
 
@@ -43,13 +43,13 @@ impl Reported {
         host: &str,
         why: &str,
         impact: Option<Impact>,
-    ) -> Option<Problem> {
+    ) -> Option<Diagnostic> {
         let is_new = self.hosts.insert(host.to_owned());
         let text = format!("{subject} cannot be checked there.");
         let impact = impact.or_else(|| is_new.then(|| Impact { text, ..Impact::default() }))?;
         self.signing_hosts.extend(impact.stops_signing.then(|| host.to_owned()));
         let summary = impact.summary.unwrap_or_else(|| format!("Host {host} is unreachable"));
-        Some(Problem::warning(
+        Some(Diagnostic::warning(
             summary,
             format!("{}\nObserved before any change: {why}.", impact.text),
         ))
@@ -65,7 +65,7 @@ impl Reported {
         leaves_with: Option<&str>,
         logins: &[(&str, String)],
         as_of: AsOf,
-    ) -> Option<Problem> {
+    ) -> Option<Diagnostic> {
         let (mut hosts, mut commands) = (Vec::new(), Vec::new());
         for (host, login) in logins {
             let left = self.forgotten.entry((*host).to_owned()).or_default();
@@ -87,7 +87,7 @@ impl Reported {
              command, or with a longer one from this run:\n{}",
             commands.join("\n")
         );
-        Some(Problem::warning(summary, detail).with_hint(OLDER_HELPER))
+        Some(Diagnostic::warning(summary, detail).with_hint(OLDER_HELPER))
     }
 
     /// Whether a CA has reported that it cannot sign without this host.

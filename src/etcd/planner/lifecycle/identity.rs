@@ -25,7 +25,7 @@
 //! known only after apply, the plan assumes that the machine will be destroyed. It is refused if a
 //! cluster would lose its quorum that way, or a CA the last copy of its keys.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NodeConfig,
@@ -146,18 +146,18 @@ impl NodeChange<'_> {
 }
 
 /// Adds to the refusal of a run that may replace machines which `unknown` values have caused it.
-pub fn name_unknown(mut problems: Problems, unknown: &[String]) -> Problems {
+pub fn name_unknown(mut diagnostics: Diagnostics, unknown: &[String]) -> Diagnostics {
     let verb = if unknown.len() == 1 { "is" } else { "are" };
-    for problem in problems.0.iter_mut().filter(|_| !unknown.is_empty()) {
-        problem.cause =
-            format!("{} {verb} known only after apply. {}", unknown.join(", "), problem.cause);
-        problem.hint = format!(
+    for diagnostic in diagnostics.0.iter_mut().filter(|_| !unknown.is_empty()) {
+        diagnostic.cause =
+            format!("{} {verb} known only after apply. {}", unknown.join(", "), diagnostic.cause);
+        diagnostic.hint = format!(
             "If no machine changes, a data source was probably deferred, as by depends_on in a \
              module block: apply that dependency with -target first, or remove depends_on.\n{}",
-            problem.hint
+            diagnostic.hint
         );
     }
-    problems
+    diagnostics
 }
 
 /// What an apply has to disrupt if it finds these machines empty. The last plan can run while they
@@ -172,7 +172,11 @@ pub(crate) fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -
 
 /// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has
 /// failed. The move would remove the node from that machine.
-pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problems: &mut Problems) {
+pub fn refuse_unidentified<D: OnHosts>(
+    view: &View<D>,
+    keys: &[NodeKey],
+    diagnostics: &mut Diagnostics,
+) {
     let Some(before) = &view.before else { return };
     for key in keys {
         let host = &view.desired.nodes()[key].host;
@@ -181,7 +185,7 @@ pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problem
             && NodeIdentity::of(key, &view.observed) == NodeIdentity::Same
             && view.observed.host(key).is_some_and(is_own)
         {
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("Host {host} answered too late to be identified"),
@@ -197,15 +201,15 @@ pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problem
 
 /// Refuses to put a node on the clone of another node's machine, because two machines must not
 /// share a key.
-pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Problems {
-    let (mut observed, mut problems) = (view.observed.clone(), Problems::default());
+pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Diagnostics {
+    let (mut observed, mut diagnostics) = (view.observed.clone(), Diagnostics::default());
     observed.hosts.extend(new_hosts.hosts.clone());
     for key in new_hosts.hosts.keys() {
         if let NodeIdentity::Cloned(original) = NodeIdentity::of(key, &observed)
             && let Some(clone) = observed.host(key)
         {
             let (desired, what) = (&view.desired, D::WHAT);
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!(
@@ -221,7 +225,7 @@ pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Proble
                 ));
         }
     }
-    problems
+    diagnostics
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Corrects the starting point of an update for the machines that its settings lead to.
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::text::sentence;
 
 use crate::{
@@ -35,9 +35,9 @@ impl Machines {
         previous: &Observed,
         before: &impl OnHosts,
         prior: &mut Nodes,
-    ) -> Problems {
+    ) -> Diagnostics {
         let NodeChange { key, was, now } = change;
-        let Some(fact) = self.probed.hosts.get(key) else { return Problems::new() };
+        let Some(fact) = self.probed.hosts.get(key) else { return Diagnostics::new() };
         match change.identify(&self.known, &self.probed, previous.host(key)) {
             NodeIdentity::Readdressed => {
                 prior.readdress(key.as_str(), &now.host, &before.nodes()[key]);
@@ -56,9 +56,9 @@ impl Machines {
             // The resource decides whether the node can move there.
             _ => {}
         }
-        let Fact::Unknown(why) = fact else { return Problems::new() };
+        let Fact::Unknown(why) = fact else { return Diagnostics::new() };
         let summary = format!("Cannot verify that {} is the machine of node \"{key}\"", now.host);
-        Problem::warning(summary, sentence(why)).at(NODES.key(key.as_str())).into()
+        Diagnostic::warning(summary, sentence(why)).at(NODES.key(key.as_str())).into()
     }
 
     /// The nodes whose previous machine still answers, so that Core has yet to replace it.

@@ -5,7 +5,7 @@ use std::{
     fmt::Debug,
 };
 
-use model::{AttributeName, Path, Problem, Problems};
+use model::{AttributeName, Diagnostic, Diagnostics, Path};
 
 use crate::{
     backup::{RESTORE, RestoreConfig},
@@ -84,8 +84,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// Refuses a run that may destroy the machines of these nodes, if the resource would not
     /// survive that. Core replaces machines before it calls the resources on them, so the plan is
     /// the last chance.
-    fn check_machine_loss(&self, _nodes: &[String], _known: &Observed) -> Problems {
-        Problems::default()
+    fn check_machine_loss(&self, _nodes: &[String], _known: &Observed) -> Diagnostics {
+        Diagnostics::default()
     }
 
     /// What is created again under its ID, if the change to `desired` declares every machine lost
@@ -137,7 +137,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn announce_creation(&self, answers: &Self::Answers) -> Vec<String>;
 
     /// The errors and warnings at this stage.
-    fn check(stage: Stage, view: &View<Self>) -> Problems;
+    fn check(stage: Stage, view: &View<Self>) -> Diagnostics;
 
     /// What an apply would do.
     fn forecast(view: &View<Self>) -> Forecast;
@@ -162,9 +162,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn symptoms(&self, observed: &Observed) -> Vec<Symptom>;
 
     /// The plan's view of some of its problems.
-    fn warnings(&self, symptoms: impl IntoIterator<Item = Symptom>) -> Problems {
+    fn warnings(&self, symptoms: impl IntoIterator<Item = Symptom>) -> Diagnostics {
         let subject = titled::<Self>(self.name().as_str());
-        Problems(symptoms.into_iter().filter_map(|symptom| symptom.warning(&subject)).collect())
+        Diagnostics(symptoms.into_iter().filter_map(|symptom| symptom.warning(&subject)).collect())
     }
 
     /// `ready`, or what is wrong.
@@ -345,20 +345,20 @@ impl<D: OnHosts> View<D> {
 }
 
 /// Warns that an unfinished creation with the same configuration will be resumed.
-pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let (name, config) = (view.desired.name(), view.desired.creation_fingerprint());
-    warn_about_resumption(D::WHAT, name, &view.observed.hosts, &config, problems);
+    warn_about_resumption(D::WHAT, name, &view.observed.hosts, &config, diagnostics);
 }
 
 /// Rejects hosts on which a different resource has the same name.
-pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     for (key, node) in desired.nodes() {
         let owner = view.observed.host(key).and_then(|host| host.owner.as_ref());
         let Some(other) = owner.filter(|owner| owner.id != desired.id()) else {
             continue;
         };
-        problems
+        diagnostics
             .error(
                 Path::NONE,
                 format!("A different {} named {} is on {}", D::WHAT, desired.name(), node.host),
@@ -374,7 +374,10 @@ pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Pro
 
 /// Refuses to remove a host while a new one is unreachable, so that a mistyped address cannot cost
 /// a working node.
-pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(
+    view: &View<D>,
+    diagnostics: &mut Diagnostics,
+) {
     let Some(before) = &view.before else { return };
     let leaving = before.leaving(&view.desired);
     let Some(leaving) = leaving.first() else {
@@ -382,7 +385,7 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
     };
     for key in &view.joining {
         if let Some(Fact::Unknown(why)) = view.observed.hosts.get(key) {
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("The new host of {} is unreachable", view.desired.label(key)),
@@ -401,20 +404,20 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
 
 /// Refuses to leave a host that the refresh could not reach, if the resource would leave something
 /// behind that must not stay.
-pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
-    let mut problems = Problems::default();
+pub(crate) fn check_departures<D: OnHosts>(view: &View<D>) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
-        return problems;
+        return diagnostics;
     };
     for (key, why) in view.leaving_unobserved() {
         let summary = format!("Cannot remove the {} from {}", D::WHAT, before.label(&key));
         let detail = format!("The host could not be observed: {why}. Nothing was changed.");
-        problems.error(NODES, summary, detail).hint(
+        diagnostics.error(NODES, summary, detail).hint(
             "If the host is permanently lost, set forget_unreachable = true. Its files then stay \
              on its disk.",
         );
     }
-    problems
+    diagnostics
 }
 
 /// The labels of the nodes whose hosts still have the resource.
@@ -424,10 +427,10 @@ pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<Stri
 }
 
 /// Refuses to create a resource again while a host that was declared lost has it.
-pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems {
-    let (survivors, mut problems) = (survivors(before, observed), Problems::default());
+pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Diagnostics {
+    let (survivors, mut diagnostics) = (survivors(before, observed), Diagnostics::default());
     if !survivors.is_empty() {
-        problems
+        diagnostics
             .error(
                 RESTORE.member(RestoreConfig::GONE_NODES),
                 format!("Not all hosts of {} {} are lost", D::WHAT, before.name()),
@@ -443,7 +446,7 @@ pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems
                 before.name()
             ));
     }
-    problems
+    diagnostics
 }
 
 /// Refuses to work on a host that has the resource's file at `path` but no ledger entry for it.
@@ -451,14 +454,14 @@ pub(crate) fn refuse_missing_ledger_entry<D: OnHosts>(
     view: &View<D>,
     what: &str,
     path: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     for (key, node) in view.desired.nodes() {
         let is_forgotten = view.observed.host(key).is_some_and(|host| {
             host.owner.is_none() && host.journal.is_none() && host.files.contains_key(path)
         });
         if is_forgotten {
-            forgotten(what, &node.host, "", problems);
+            forgotten(what, &node.host, "", diagnostics);
         }
     }
 }
@@ -489,10 +492,10 @@ pub struct Forecast {
     /// What cannot be done now, and why.
     pub blocked: Vec<String>,
     /// The errors and warnings about these steps.
-    pub problems: Problems,
+    pub diagnostics: Diagnostics,
     /// The attribute, summary and detail of the error with which the apply will fail. The plan only
     /// warns, because a destroy also starts with a plan.
-    pub refusal: Option<Problem>,
+    pub refusal: Option<Diagnostic>,
 }
 
 impl Forecast {

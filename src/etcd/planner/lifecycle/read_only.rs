@@ -6,7 +6,7 @@ use formats::{
     report::{Record, command},
     system_user,
 };
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::text::by_cause;
 
 use crate::{
@@ -76,15 +76,15 @@ impl LoginFiles {
     }
 }
 
-pub fn check(config: &Common) -> Problems {
+pub fn check(config: &Common) -> Diagnostics {
     let invalid = config.read_only_user.known().filter(|user| !system_user::is_name(user));
     let error = invalid.map(|user| {
         let detail = format!(
             "{user:?} is not a user name such as \"drift\". To grant no access, remove it."
         );
-        Problem::error("Invalid read_only_user", detail).at(Common::READ_ONLY_USER)
+        Diagnostic::error("Invalid read_only_user", detail).at(Common::READ_ONLY_USER)
     });
-    Problems(error.into_iter().collect())
+    Diagnostics(error.into_iter().collect())
 }
 
 pub(super) fn drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<String> {

@@ -24,7 +24,7 @@
 //! number of the hosts. If no host in a cluster's state has the cluster any more, there is no
 //! number to compare, and the plan asks the CA's register whether it has moved.
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planning::text::ADDRESS;
 
 use crate::observation::{
@@ -66,12 +66,12 @@ impl StateAge {
 
     /// A state that is behind may only catch up with the configuration of the last apply, or revert
     /// what is harmless. A destroy has no `digests`.
-    pub fn check(&self, what: &str, import_id: &str, digests: Option<&Digests>) -> Problems {
-        let mut problems = Problems::default();
-        let Some(missed) = self.missed() else { return problems };
+    pub fn check(&self, what: &str, import_id: &str, digests: Option<&Digests>) -> Diagnostics {
+        let mut diagnostics = Diagnostics::default();
+        let Some(missed) = self.missed() else { return diagnostics };
         let last = &missed.digests;
         if digests.is_some_and(|own| own.configuration == last.configuration) {
-            return problems;
+            return diagnostics;
         }
         let detail = format!(
             "The state has generation {}, but an apply by {} has completed generation {}. Either \
@@ -83,7 +83,7 @@ impl StateAge {
         if digests
             .is_some_and(|own| own.irreversible.is_some() && own.irreversible == last.irreversible)
         {
-            problems.warning(
+            diagnostics.warning(
                 Path::NONE,
                 format!("{what}: this change reverts an apply that the state lacks"),
                 format!(
@@ -91,7 +91,7 @@ impl StateAge {
                          and no access at risk."
                 ),
             );
-            return problems;
+            return diagnostics;
         }
         let hint = format!(
             "Use the current state. If that apply was cancelled or its state is lost, apply its \
@@ -100,8 +100,8 @@ impl StateAge {
              `tofu import ADDRESS {import_id}`. {ADDRESS}"
         );
         let summary = format!("{what}: the state is behind the hosts");
-        problems.error(Path::NONE, summary, detail + " Nothing was changed.").hint(hint);
-        problems
+        diagnostics.error(Path::NONE, summary, detail + " Nothing was changed.").hint(hint);
+        diagnostics
     }
 }
 

@@ -1,6 +1,6 @@
 //! The problems of any resource on hosts, for each view (see [`crate::symptom`]).
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     host::drop_in,
@@ -28,10 +28,10 @@ fn beyond_drift<D: OnHosts>(desired: &D, observed: &Observed) -> Vec<Symptom> {
 }
 
 /// The warnings of a refresh.
-pub(crate) fn warn<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn warn<D: OnHosts>(view: &View<D>, diagnostics: &mut Diagnostics) {
     let mut found = beyond_drift(&view.desired, &view.observed);
     found.retain(|symptom| !(view.is_ca_reported && symptom.kind == Kind::CaUnreachable));
-    problems.extend(view.desired.warnings(found));
+    diagnostics.extend(view.desired.warnings(found));
 }
 
 /// The `problems` attribute.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Path, Problems};
+use model::{AttributeName, Diagnostics, Path};
 use semver::Version;
 
 use super::{
@@ -19,12 +19,16 @@ pub struct Options(BTreeMap<&'static str, String>);
 
 impl Options {
     /// Validates the option attributes and `extra_options`, and collects their problems.
-    pub(crate) fn read(config: &OptionsConfig, version: &Version, problems: &mut Problems) -> Self {
+    pub(crate) fn read(
+        config: &OptionsConfig,
+        version: &Version,
+        diagnostics: &mut Diagnostics,
+    ) -> Self {
         let mut options = Self::default();
-        let already = problems.0.len();
+        let already = diagnostics.0.len();
         for (attribute, option) in attributes() {
             if let Some(text) = config.attributes.get(attribute) {
-                options.take(option, attribute.into(), attribute.as_str(), text, problems);
+                options.take(option, attribute.into(), attribute.as_str(), text, diagnostics);
             }
         }
         let mut taken = BTreeMap::new();
@@ -38,16 +42,16 @@ impl Options {
                         text.trim(),
                         version,
                         &mut taken,
-                        problems,
+                        diagnostics,
                     );
                 }
             } else {
-                options.take_extra(name, name, text, version, &mut taken, problems);
+                options.take_extra(name, name, text, version, &mut taken, diagnostics);
             }
         }
         // Check combinations only if each value is valid.
-        if problems.0.len() == already {
-            options.check_combinations(&config.attributes, problems);
+        if diagnostics.0.len() == already {
+            options.check_combinations(&config.attributes, diagnostics);
         }
         options
     }
@@ -60,11 +64,11 @@ impl Options {
         text: &str,
         version: &Version,
         taken: &mut BTreeMap<&'static str, &'a str>,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         let place = OptionsConfig::EXTRA_OPTIONS.key(key);
         let Some(option) = find(name) else {
-            problems.error(place, "Unknown option", unknown(name, version));
+            diagnostics.error(place, "Unknown option", unknown(name, version));
             return;
         };
         let why = match option.source {
@@ -76,19 +80,19 @@ impl Options {
                     let detail = format!(
                         "etcd {version} does not support {name}, which was added in 3.{since}."
                     );
-                    problems.error(place, "Option requires a later etcd version", detail);
+                    diagnostics.error(place, "Option requires a later etcd version", detail);
                     return;
                 }
                 if let Some(other) = taken.insert(option.name, key) {
                     let detail = format!("{other} and {key} both set {}.", option.name);
-                    problems.error(place, "Duplicate option", detail);
+                    diagnostics.error(place, "Duplicate option", detail);
                     return;
                 }
-                return self.take(option, place, key, text, problems);
+                return self.take(option, place, key, text, diagnostics);
             }
         };
         let detail = format!("{name}: {why}.");
-        problems.error(place, "Option is set by the provider", detail);
+        diagnostics.error(place, "Option is set by the provider", detail);
     }
 
     fn take(
@@ -97,7 +101,7 @@ impl Options {
         place: Path,
         name: &str,
         text: &str,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         let Some(literal) = option.value.literal(text) else {
             let detail = format!(
@@ -106,7 +110,7 @@ impl Options {
                 option.value.spelling(text),
                 option.about
             );
-            problems.error(place, "Invalid value", detail);
+            diagnostics.error(place, "Invalid value", detail);
             return;
         };
         // The limits of `extra_options` are checked only for new values, because existing clusters
@@ -120,21 +124,21 @@ impl Options {
                 format!(" Remove it to use the default, {default}.")
             });
             let detail = format!("{literal} is not allowed: the value must be {limit}.{default}");
-            problems.error(place, "Value out of range", detail);
+            diagnostics.error(place, "Value out of range", detail);
             return;
         }
         self.set(option.name, literal);
     }
 
     /// Checks the constraints between options, and etcd's recommendations.
-    fn check_combinations(&self, given: &OptionAttributes, problems: &mut Problems) {
+    fn check_combinations(&self, given: &OptionAttributes, diagnostics: &mut Diagnostics) {
         let heartbeat = self.number("heartbeat-interval");
         let election = self.number("election-timeout");
         if election < 5 * heartbeat {
             let mut candidates =
                 ["election-timeout", "heartbeat-interval"].map(attribute_of).into_iter();
             let place = candidates.find(|attribute| given.get(*attribute).is_some());
-            problems.error(
+            diagnostics.error(
                 place.map_or(Path::NONE, Path::from),
                 "Election timeout too short",
                 format!(
@@ -146,7 +150,7 @@ impl Options {
         }
         let retention = self.get("auto-compaction-retention").trim_matches('"');
         if self.get("auto-compaction-mode") == "revision" && retention.parse::<u32>().is_err() {
-            problems.error(
+            diagnostics.error(
                 attribute_of("auto-compaction-retention"),
                 "Invalid value",
                 format!(
@@ -156,7 +160,7 @@ impl Options {
             );
         }
         if self.number("quota-backend-bytes") > 8 << 30 {
-            problems.warning(
+            diagnostics.warning(
                 attribute_of("quota-backend-bytes"),
                 "Large quota",
                 "etcd recommends at most 8 GiB, because restarts and restores read the whole \

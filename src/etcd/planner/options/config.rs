@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::{
-    Attr, Attribute, AttributeName, Block, Map, Model, Problems, Type, Value,
+    Attr, Attribute, AttributeName, Block, Diagnostics, Map, Model, Type, Value,
     field::{Field as _, decode_at},
 };
 
@@ -71,14 +71,14 @@ impl Model for OptionAttributes {
     }
 
     #[allow(clippy::disallowed_methods, reason = "the names come from the table")]
-    fn from_value(value: &Value, problems: &mut Problems) -> Self {
+    fn from_value(value: &Value, diagnostics: &mut Diagnostics) -> Self {
         let given = attributes().map(|(name, option)| {
             let value = value.get(name.as_str());
             let text: Attr<String> = if option.is_number() && !value.is_unknown() {
-                let number: Attr<i64> = decode_at(value, || name.into(), problems);
+                let number: Attr<i64> = decode_at(value, || name.into(), diagnostics);
                 number.known().map(i64::to_string).into()
             } else {
-                decode_at(value, || name.into(), problems)
+                decode_at(value, || name.into(), diagnostics)
             };
             (name.as_str(), text)
         });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 use semver::Version;
 
 use super::{Options, attributes, config::OptionsConfig, find, value::Value};
@@ -79,9 +79,9 @@ pub(crate) fn configured(options: Texts, version: &Version) -> OptionsConfig {
             extra_options: [(name, value.clone())].into_iter().collect(),
             ..OptionsConfig::default()
         };
-        let mut problems = Problems::default();
-        Options::read(&alone, version, &mut problems).check_use(&mut problems);
-        !problems.has_errors() && !is_switched_off(name, value)
+        let mut diagnostics = Diagnostics::default();
+        Options::read(&alone, version, &mut diagnostics).check_use(&mut diagnostics);
+        !diagnostics.has_errors() && !is_switched_off(name, value)
     });
     OptionsConfig {
         attributes: given,

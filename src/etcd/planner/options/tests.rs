@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::*;
 
@@ -20,15 +20,15 @@ fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -
         attributes: given.iter().copied().collect(),
         extra_options: extra.iter().copied().collect(),
     };
-    let mut problems = Problems::default();
-    let options = Options::read(&config, &version, &mut problems);
+    let mut diagnostics = Diagnostics::default();
+    let options = Options::read(&config, &version, &mut diagnostics);
     let defaults = Options::default().in_file(&version, &[]);
     let mut lines = options.in_file(&version, &[]);
     lines.retain(|line| !defaults.contains(line));
     let chosen = lines.into_iter().map(|(name, value)| format!("{name}: {value}"));
-    let wrong = problems.0.into_iter().map(|problem| {
-        let kind = if problem.is_error() { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
+    let wrong = diagnostics.0.into_iter().map(|diagnostic| {
+        let kind = if diagnostic.is_error() { "error" } else { "warning" };
+        format!("{kind} {}: {}", diagnostic.path.dotted(), diagnostic.summary)
     });
     chosen.chain(wrong).collect()
 }
@@ -125,18 +125,18 @@ fn refuses_what_the_provider_sets_itself() {
 #[test]
 fn rejects_an_unknown_option_with_a_suggestion() {
     let version = crate::release::version::default_version();
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     let options = OptionsConfig {
         extra_options: [("max-request-byte", "1")].into_iter().collect(),
         ..OptionsConfig::default()
     };
-    let read = Options::read(&options, &version, &mut problems);
+    let read = Options::read(&options, &version, &mut diagnostics);
     assert_eq!(read, Options::default());
-    let problem = &problems.0[0];
-    assert!(problem.is_error());
-    assert_eq!(problem.path.dotted(), "extra_options.max-request-byte");
-    assert!(problem.detail().ends_with("Did you mean max-request-bytes?"));
-    assert!(!problem.detail().contains("experimental"), "{problem:?}");
+    let diagnostic = &diagnostics.0[0];
+    assert!(diagnostic.is_error());
+    assert_eq!(diagnostic.path.dotted(), "extra_options.max-request-byte");
+    assert!(diagnostic.detail().ends_with("Did you mean max-request-bytes?"));
+    assert!(!diagnostic.detail().contains("experimental"), "{diagnostic:?}");
 }
 
 /// Every flag of 3.5, 3.6 and 3.7.

@@ -1,6 +1,6 @@
 //! Well-formed option values with which a member would fail to start or be unusable.
 
-use model::Problems;
+use model::Diagnostics;
 use semver::Version;
 
 use super::{Options, Source, config::OptionsConfig, find, token::Token};
@@ -10,11 +10,11 @@ const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
 
 impl Options {
     /// Collects the options that this patch release of 3.5 would silently ignore.
-    pub(crate) fn check_patch(&self, version: &Version, problems: &mut Problems) {
+    pub(crate) fn check_patch(&self, version: &Version, diagnostics: &mut Diagnostics) {
         for option in self.chosen().filter_map(|(name, _)| find(name)) {
             let (name, first) = (option.name, Version::new(3, 5, option.first_patch));
             if *version < first {
-                problems.error(
+                diagnostics.error(
                     OptionsConfig::EXTRA_OPTIONS.key(name),
                     "Option requires a later etcd version",
                     format!(
@@ -68,9 +68,9 @@ impl Options {
     }
 
     /// Reports each unusable value at its key in `extra_options`.
-    pub(crate) fn check_use(&self, problems: &mut Problems) {
+    pub(crate) fn check_use(&self, diagnostics: &mut Diagnostics) {
         let mut refuse = |name: &str, summary: &str, detail: String| {
-            problems.error(OptionsConfig::EXTRA_OPTIONS.key(name), summary, detail);
+            diagnostics.error(OptionsConfig::EXTRA_OPTIONS.key(name), summary, detail);
         };
         for (name, literal) in self.chosen() {
             let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {

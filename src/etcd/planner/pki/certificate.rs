@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 use super::name_constraints::NameConstraints;
 
@@ -41,7 +41,7 @@ impl Certificate {
         &self,
         attribute: impl Into<Path>,
         names: &[String],
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         let refused: BTreeSet<&str> = names
             .iter()
@@ -49,7 +49,7 @@ impl Certificate {
             .filter(|name| !self.name_constraints.allows(name))
             .collect();
         if !refused.is_empty() {
-            problems
+            diagnostics
                 .error(
                     attribute,
                     format!("The name constraints of {} do not permit all names", self.subject),

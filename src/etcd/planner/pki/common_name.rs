@@ -1,7 +1,7 @@
 //! The common name of a client certificate, which etcd uses as the user name.
 
 use formats::pki::role::{self, ROOT_USER, Role};
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::name::Name;
 
@@ -21,13 +21,13 @@ const MAX_LENGTH: usize = 64;
 
 /// The common name for a client of `cluster`, or an empty string for none. Reports an invalid or
 /// reserved name at `common_name`.
-pub fn read(given: Option<&str>, cluster: &Name, problems: &mut Problems) -> String {
+pub fn read(given: Option<&str>, cluster: &Name, diagnostics: &mut Diagnostics) -> String {
     let default = role::common_name(cluster, Role::Client);
     match given {
         Some(given) if given != default => {
-            check(Some(given), problems);
+            check(Some(given), diagnostics);
             if role::is_reserved(given) {
-                problems.error(
+                diagnostics.error(
                     ATTRIBUTE,
                     "Reserved common name",
                     format!(
@@ -43,11 +43,11 @@ pub fn read(given: Option<&str>, cluster: &Name, problems: &mut Problems) -> Str
 }
 
 /// The checks that do not depend on the cluster, which may be unknown at plan time.
-pub fn check(given: Option<&str>, problems: &mut Problems) {
+pub fn check(given: Option<&str>, diagnostics: &mut Diagnostics) {
     let Some(given) = given else { return };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
     if given == ROOT_USER {
-        problems
+        diagnostics
             .error(
                 ATTRIBUTE,
                 "Reserved common name",
@@ -61,7 +61,7 @@ pub fn check(given: Option<&str>, problems: &mut Problems) {
     } else if (given.len() > MAX_LENGTH && !role::is_reserved(given))
         || !given.bytes().all(is_plain)
     {
-        problems.error(
+        diagnostics.error(
             ATTRIBUTE,
             "Invalid common name",
             format!(
@@ -78,9 +78,9 @@ mod tests {
     use super::*;
 
     fn read_for_k8s(given: Option<&str>) -> Result<String, String> {
-        let mut problems = Problems::default();
-        let name = read(given, &Name::parse("k8s").expect("a name"), &mut problems);
-        problems.0.pop().map_or(Ok(name), |problem| Err(problem.summary))
+        let mut diagnostics = Diagnostics::default();
+        let name = read(given, &Name::parse("k8s").expect("a name"), &mut diagnostics);
+        diagnostics.0.pop().map_or(Ok(name), |diagnostic| Err(diagnostic.summary))
     }
 
     #[test]

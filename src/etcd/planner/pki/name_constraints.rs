@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::config::address;
 
@@ -68,7 +68,7 @@ impl NameConstraints {
 }
 
 /// Validates `certificate_domain`.
-pub(crate) fn check_domain(domain: Option<&str>, problems: &mut Problems) {
+pub(crate) fn check_domain(domain: Option<&str>, diagnostics: &mut Diagnostics) {
     let is_valid = |domain: &str| {
         let is_plain = domain == domain.trim_matches('.').to_ascii_lowercase()
             && !formats::pki::role::is_reserved(domain);
@@ -82,7 +82,7 @@ pub(crate) fn check_domain(domain: Option<&str>, problems: &mut Problems) {
             "Use a lowercase DNS name of at most 150 characters, such as corp.example, instead of \
              {domain:?}."
         );
-        problems.error(DOMAIN, "Invalid certificate_domain", detail);
+        diagnostics.error(DOMAIN, "Invalid certificate_domain", detail);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Certificate renewal by systemd timers: their units, their interval, and when a renewal is
 //! overdue.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{
     config::duration, host::rendered_file::RenderedFile, observation::facts::CertificateFact,
@@ -131,12 +131,12 @@ const LIFETIME: AttributeName = AttributeName::new("certificate_lifetime");
 const LIFETIMES: (u64, u64) = (3_600, 26_280 * 3_600);
 
 /// Parses `certificate_lifetime` into seconds.
-pub fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
+pub fn read_lifetime(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<u32> {
     let text = text.unwrap_or("17520h");
     let seconds = duration::milliseconds(text).map(|milliseconds| milliseconds / 1000);
     let allowed = seconds.filter(|seconds| (LIFETIMES.0..=LIFETIMES.1).contains(seconds));
     if allowed.is_none() {
-        problems.error(
+        diagnostics.error(
             LIFETIME,
             "Invalid lifetime",
             format!(

@@ -6,7 +6,7 @@ use formats::{
     etcd::{configuration::Configuration, quorum::Quorum},
     pki::revocation::{OPTION, list_path},
 };
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::name::Name;
 
@@ -49,7 +49,7 @@ impl Delivery {
 
 /// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
 /// that it survives every loss that the cluster survives.
-pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Problems {
+pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Diagnostics {
     let hosts = |expected: &Delivery| -> Vec<&str> {
         let found = deliveries.iter().filter(|(_, found)| *found == expected);
         found.map(|(host, _)| host.as_str()).collect()
@@ -62,9 +62,9 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     let (enforced, ignored) = (hosts(&Delivery::Enforced), hosts(&Delivery::Ignored));
     let absent = hosts(&Delivery::NoMember);
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     if !absent.is_empty() {
-        problems
+        diagnostics
             .warning(
                 ATTRIBUTE,
                 format!("The revocation found no member of cluster {cluster} on some hosts"),
@@ -81,7 +81,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
             ));
     }
     if !ignored.is_empty() {
-        problems
+        diagnostics
             .error(
                 ATTRIBUTE,
                 format!("Cluster {cluster} does not check for revoked certificates"),
@@ -99,7 +99,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
         let no_member = absent.iter().map(|host| format!("{host}: no member"));
         let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
-        problems
+        diagnostics
             .error(
                 ATTRIBUTE,
                 format!("The revocation did not reach a majority of cluster {cluster}"),
@@ -110,7 +110,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
                  first apply the certificate with the cluster's current `cluster` value. {instead}"
             ));
     } else if !failed.is_empty() {
-        problems.warning(
+        diagnostics.warning(
             ATTRIBUTE,
             format!("The revocation did not reach every member of cluster {cluster}"),
             format!(
@@ -120,7 +120,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
             ),
         );
     }
-    problems
+    diagnostics
 }
 
 #[cfg(test)]
@@ -134,8 +134,8 @@ mod tests {
     fn errors(deliveries: [Delivery; 3]) -> Vec<bool> {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
-        let problems = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
-        problems.0.iter().map(model::Problem::is_error).collect()
+        let diagnostics = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
+        diagnostics.0.iter().map(model::Diagnostic::is_error).collect()
     }
 
     #[test]
@@ -154,8 +154,8 @@ mod tests {
     #[test]
     fn a_host_without_a_member_is_reported_with_the_serial_number() {
         let cluster = Name::parse("k8s").expect("a name");
-        let problems = judge(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
-        let detail = &problems.0[0].detail();
+        let diagnostics = judge(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
+        let detail = &diagnostics.0[0].detail();
         assert!(detail.starts_with("Serial number 00000000000000ff was not revoked on a."));
     }
 }

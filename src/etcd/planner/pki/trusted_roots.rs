@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{host::rendered_file::sha256, name::Name, pki::issuer::Issuer};
 
@@ -35,10 +35,10 @@ impl Roots {
     }
 
     /// Rejects a list that lacks the issuer's root.
-    pub(crate) fn check(&self, issuer: &Issuer, problems: &mut Problems) {
+    pub(crate) fn check(&self, issuer: &Issuer, diagnostics: &mut Diagnostics) {
         let root = issuer.fingerprint.as_ref();
         if self.is_set() && root.is_some_and(|root| !self.0.contains_key(root)) {
-            problems.error(
+            diagnostics.error(
                 ATTRIBUTE,
                 format!("trusted_roots does not include the root of CA {}", issuer.name),
                 "That CA issues the members' certificates, so they would be rejected. Add its \

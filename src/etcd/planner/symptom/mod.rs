@@ -14,7 +14,7 @@
 mod health;
 mod kind;
 
-use model::{Path, Problem};
+use model::{Diagnostic, Path};
 use serde::Serialize;
 
 pub use health::Health;
@@ -124,10 +124,10 @@ impl Symptom {
     }
 
     /// The plan's view. `subject` is the resource, such as `Cluster k8s`.
-    pub(crate) fn warning(&self, subject: &str) -> Option<Problem> {
+    pub(crate) fn warning(&self, subject: &str) -> Option<Diagnostic> {
         let Wording { path, summary, detail, .. } = self.wording.clone();
         let summary = summary.unwrap_or_else(|| format!("{subject}: {}", self.sentence));
-        Some(Problem { path, ..Problem::warning(summary, detail?).with_hint(self.remedy()) })
+        Some(Diagnostic { path, ..Diagnostic::warning(summary, detail?).with_hint(self.remedy()) })
     }
 
     /// The lines that `doctor` prints between the sentence and the action.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use host::{proto::SaveAccessRequest, rpc};
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::name::{Name, NodeKey};
 use runtime::diagnostics::sentence;
 use tokio::time::timeout;
@@ -14,13 +14,13 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks one of these hosts after another. The change is in effect already, so a failure is a
 /// warning.
-pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &str) -> Problems {
+pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &str) -> Diagnostics {
     let mut failure = None;
     for key in keys {
         let request = SaveAccessRequest { cluster_id: id.to_owned() };
         let call = hosts.call(key, "SaveAccess", rpc!(save_access, request));
         match timeout(TIMEOUT, call).await {
-            Ok(Ok(saved)) if saved.schedules > 0 => return Problems::new(),
+            Ok(Ok(saved)) if saved.schedules > 0 => return Diagnostics::new(),
             // It has no schedule, or is not known to have one.
             Ok(Ok(_)) => {}
             Ok(Err(error)) if error.is_unreachable() => {}
@@ -28,7 +28,7 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &s
             Err(_) => failure = Some(format!("saving it timed out after {} s", TIMEOUT.as_secs())),
         }
     }
-    failure.map_or_else(Problems::new, |why| {
+    failure.map_or_else(Diagnostics::new, |why| {
         let detail = format!(
             "{} The change is in effect, but a recovery on new hosts would revert it until the \
              next backup succeeds.",
@@ -36,7 +36,7 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, name: &Name, id: &s
         );
         let hint =
             format!("Run `terraform-provider-etcd backup {name}` when the bucket is available.");
-        Problem::warning("The change of access was not saved in the bucket", detail)
+        Diagnostic::warning("The change of access was not saved in the bucket", detail)
             .with_hint(hint)
             .into()
     })

@@ -1,6 +1,6 @@
 //! The settings that make KMS independent of the bucket: its region and its credentials.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::backup::{Keys, Kms, Storage};
 use store::Credentials;
 
@@ -10,10 +10,11 @@ pub(crate) fn credentials(storage: &Storage) -> Option<Credentials> {
 }
 
 /// Warns if AWS KMS would get the region or the access key of another service.
-pub(crate) fn check(storage: &Storage) -> Problems {
-    let (mut problems, keys, s3) = (Problems::default(), &storage.keys, storage.s3.or_default());
+pub(crate) fn check(storage: &Storage) -> Diagnostics {
+    let (mut diagnostics, keys, s3) =
+        (Diagnostics::default(), &storage.keys, storage.s3.or_default());
     if keys.kms_key_id.is_null() || !keys.kms_endpoint.is_null() {
-        return problems;
+        return diagnostics;
     }
     let is_elsewhere = s3.place.endpoint.known().is_some_and(|url| !url.contains(".amazonaws.com"));
     if let Some(key_id) = keys.kms_key_id.known()
@@ -21,7 +22,7 @@ pub(crate) fn check(storage: &Storage) -> Problems {
         && keys.kms_region.is_null()
         && (storage.s3.is_null() || is_elsewhere)
     {
-        let mut invalid = Problems::new();
+        let mut invalid = Diagnostics::new();
         let bucket = storage.bucket(&mut invalid).filter(|_| !invalid.has_errors());
         let region = Kms::of(key_id, None, bucket.as_ref()).region;
         let detail = format!(
@@ -29,7 +30,7 @@ pub(crate) fn check(storage: &Storage) -> Problems {
              \"{region}\"."
         );
         let hint = "Set kms_region, or set kms_key_id to the key's ARN.";
-        problems
+        diagnostics
             .warning(Keys::KMS_KEY_ID, "The region of the KMS key is not set", detail)
             .hint(hint);
     }
@@ -38,9 +39,9 @@ pub(crate) fn check(storage: &Storage) -> Problems {
         let detail = "The access key in s3 is also used for KMS, but the bucket is not in AWS.";
         let hint = "Add a kms_credentials block with an AWS access key, or an empty one for the \
                     default credentials.";
-        problems.warning(Keys::KMS_KEY_ID, summary, detail).hint(hint);
+        diagnostics.warning(Keys::KMS_KEY_ID, summary, detail).hint(hint);
     }
-    problems
+    diagnostics
 }
 
 #[cfg(test)]
@@ -60,8 +61,8 @@ mod tests {
             storage.s3 = s3.into();
         }
         change(&mut storage);
-        let problems = check(&storage).0.into_iter();
-        problems.map(|problem| problem.summary).collect()
+        let diagnostics = check(&storage).0.into_iter();
+        diagnostics.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use model::Problems;
+use model::Diagnostics;
 use planner::backup::LocalDirectory;
 
 /// The absolute path, with links and `..` resolved. The path need not exist.
@@ -30,11 +30,11 @@ fn is_in_cache(path: &Path) -> bool {
 }
 
 /// Warns if the directory is inside Terragrunt's cache.
-pub(crate) fn check(local: &LocalDirectory) -> Problems {
-    let mut problems = Problems::default();
+pub(crate) fn check(local: &LocalDirectory) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let directory = local.directory.as_deref().map(resolve);
     if let Some(directory) = directory.filter(|directory| is_in_cache(directory)) {
-        problems
+        diagnostics
             .warning(
                 LocalDirectory::DIRECTORY,
                 "The snapshot directory is inside Terragrunt's cache",
@@ -45,7 +45,7 @@ pub(crate) fn check(local: &LocalDirectory) -> Problems {
                  get_terragrunt_dir(), or use an s3 block.",
             );
     }
-    problems
+    diagnostics
 }
 
 #[cfg(test)]

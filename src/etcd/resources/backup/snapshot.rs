@@ -8,7 +8,7 @@ use host::{
     },
     rpc,
 };
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 use planner::{
     backup::{
         BackupName, ClusterIdentity, Compression, Destination, Encryption, Listed, LocalDirectory,
@@ -41,10 +41,10 @@ const QUEUED_CHUNKS: usize = 32;
 pub(crate) fn destination(
     storage: &Storage,
     local: &LocalDirectory,
-) -> Result<Destination, Problems> {
-    let mut problems = bucket::check(storage);
-    let found = storage.destination(local.directory.cloned(), &mut problems);
-    found.filter(|_| !problems.has_errors()).ok_or(problems)
+) -> Result<Destination, Diagnostics> {
+    let mut diagnostics = bucket::check(storage);
+    let found = storage.destination(local.directory.cloned(), &mut diagnostics);
+    found.filter(|_| !diagnostics.has_errors()).ok_or(diagnostics)
 }
 
 pub(crate) struct Taken {
@@ -111,7 +111,7 @@ pub(crate) async fn take(
 ) -> Result<Taken, HostError> {
     let refused =
         |why: &str| HostError::refused(why.to_owned(), "Run an apply with -refresh-only first.");
-    let cluster = cluster_handle::identify(handle, &mut Problems::new())
+    let cluster = cluster_handle::identify(handle, &mut Diagnostics::new())
         .ok_or_else(|| refused("the state does not identify the cluster"))?;
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
@@ -151,7 +151,7 @@ pub(crate) async fn take_on_host(
     encryption: Encryption,
     compression: Compression,
 ) -> Result<Taken, HostError> {
-    let cluster = cluster_handle::identify(handle, &mut Problems::new());
+    let cluster = cluster_handle::identify(handle, &mut Diagnostics::new());
     let job = cluster.and_then(|cluster| once(&cluster, node, encryption, compression));
     let job = job.ok_or_else(|| {
         HostError::refused(

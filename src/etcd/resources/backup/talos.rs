@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::{Destination, Manifest, SNAPSHOT_NAME, Storage, TalosConfig},
     etcd_backup_schedule::{Cluster, Config},
@@ -17,30 +17,30 @@ use super::{
 };
 use crate::clock::now_ms;
 
-pub(crate) fn problem(summary: &str, error: &Error) -> Problem {
-    Problem::error(summary, sentence(&error.to_string())).with_hint(error.hint())
+pub(crate) fn diagnostic(summary: &str, error: &Error) -> Diagnostic {
+    Diagnostic::error(summary, sentence(&error.to_string())).with_hint(error.hint())
 }
 
-pub(crate) fn authority(config: &TalosConfig) -> Result<Authority, Problem> {
+pub(crate) fn authority(config: &TalosConfig) -> Result<Authority, Diagnostic> {
     config.missing_secrets().require()?;
     Authority::new(&config.ca_certificate.or_default(), &config.ca_key.or_default())
-        .map_err(|error| problem("Invalid Talos CA", &error).at(Config::TALOS))
+        .map_err(|error| diagnostic("Invalid Talos CA", &error).at(Config::TALOS))
 }
 
 /// Validates what is known of the block.
-pub(crate) fn check(block: &Attr<TalosConfig>) -> Problems {
-    let (mut inside, mut problems) = (Problems::new(), Problems::new());
-    let Some(config) = block.known() else { return problems };
+pub(crate) fn check(block: &Attr<TalosConfig>) -> Diagnostics {
+    let (mut inside, mut diagnostics) = (Diagnostics::new(), Diagnostics::new());
+    let Some(config) = block.known() else { return diagnostics };
     let has_key = !config.ca_key.is_unknown() && config.missing_secrets().cause().is_none();
     if config.read(&mut inside).is_some() && has_key {
-        problems.0.extend(authority(config).err());
+        diagnostics.0.extend(authority(config).err());
     }
-    problems.extend_in(Config::TALOS, inside);
-    problems
+    diagnostics.extend_in(Config::TALOS, inside);
+    diagnostics
 }
 
 /// The warning of a plan whose apply would sign a certificate.
-pub(crate) fn warn_without_key(block: &Attr<TalosConfig>) -> Problems {
+pub(crate) fn warn_without_key(block: &Attr<TalosConfig>) -> Diagnostics {
     block.known().map(|config| config.missing_secrets().warning()).unwrap_or_default()
 }
 
@@ -49,9 +49,9 @@ pub(crate) async fn take(
     config: &TalosConfig,
     to: &Destination,
     storage: &Storage,
-) -> Result<(Taken, Problems), Problems> {
-    let (authority, mut problems) = (authority(config)?, Problems::new());
-    let Some((name, talos)) = config.read(&mut problems) else { return Err(problems) };
+) -> Result<(Taken, Diagnostics), Diagnostics> {
+    let (authority, mut diagnostics) = (authority(config)?, Diagnostics::new());
+    let Some((name, talos)) = config.read(&mut diagnostics) else { return Err(diagnostics) };
     let cluster = Cluster::of_talos((name, talos.clone()), std::iter::empty());
     let taking = async {
         let store = Store::open(to, storage.bucket_key().as_ref(), &cluster).await?;
@@ -75,10 +75,10 @@ pub(crate) async fn take(
         Ok((Taken { location: places.path(&written.name), written }, source.selection.warnings()))
     };
     let (taken, warnings) =
-        Box::pin(taking).await.map_err(|error| problem("Cannot take the snapshot", &error))?;
+        Box::pin(taking).await.map_err(|error| diagnostic("Cannot take the snapshot", &error))?;
     if !warnings.is_empty() {
         let summary = format!("The snapshot of {} needs attention", cluster.label());
-        problems.push(Problem::warning(summary, warnings.join(" ")));
+        diagnostics.push(Diagnostic::warning(summary, warnings.join(" ")));
     }
-    Ok((taken, problems))
+    Ok((taken, diagnostics))
 }

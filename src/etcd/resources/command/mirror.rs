@@ -6,7 +6,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use model::Problems;
+use model::Diagnostics;
 use planner::release::{checksums, version};
 use runtime::diagnostics::chain;
 use semver::Version;
@@ -56,11 +56,11 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
     }
     let directory = &path::absolute(directory).map_err(failed(Path::new(directory)))?;
     let releases = releases(versions, architectures)?;
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     // As in a plan, the environment may set another source and custom checksums.
     let archives = read_archives(&Download::default(), &mut diagnostics);
-    if let Some(problem) = diagnostics.iter().next() {
-        return Err(Error::Checksums(format!("{}: {}", problem.summary, problem.detail())));
+    if let Some(diagnostic) = diagnostics.iter().next() {
+        return Err(Error::Checksums(format!("{}: {}", diagnostic.summary, diagnostic.detail())));
     }
     let downloads = Downloads::new(read_source(&Download::default()), None);
     let runtime = tokio::runtime::Builder::new_current_thread()

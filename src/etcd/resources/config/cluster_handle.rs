@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::Tls,
     config::{
@@ -19,9 +19,9 @@ use crate::config::issuer_handle::{self, Handle};
 /// Parses the cluster's CA. Returns `None` if it is unknown or invalid.
 pub(crate) fn read_issuer(
     cluster: &Attr<ClusterHandle>,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Handle> {
-    let mut found = Problems::new();
+    let mut found = Diagnostics::new();
     let issuer = issuer_handle::read(&cluster.member(|cluster| &cluster.issuer), &mut found);
     if found.has_errors() {
         diagnostics.push(invalid_cluster());
@@ -32,7 +32,7 @@ pub(crate) fn read_issuer(
 /// Parses a `cluster` value, which must be wholly known.
 pub(crate) fn identify(
     cluster: &Attr<ClusterHandle>,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Cluster> {
     let text = |text: &Attr<String>| text.cloned().filter(|text| !text.is_empty());
     let identified = cluster.known().and_then(|cluster| {
@@ -81,9 +81,9 @@ fn members(cluster: &ClusterHandle) -> BTreeMap<NodeKey, Member> {
     cluster.members.entries().filter_map(member).collect()
 }
 
-fn invalid_cluster() -> Problem {
+fn invalid_cluster() -> Diagnostic {
     let detail = "Set cluster to the cluster attribute of an etcd_cluster, such as \
                   etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the \
                   value: run an apply with -refresh-only first.";
-    Problem::error("Invalid cluster reference", detail).at(ClusterHandle::ATTRIBUTE)
+    Diagnostic::error("Invalid cluster reference", detail).at(ClusterHandle::ATTRIBUTE)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, AttributeName, Problems, field::Field as _};
+use model::{Attr, AttributeName, Diagnostics, field::Field as _};
 use planner::{
     config::{
         endpoint::check_base,
@@ -81,7 +81,7 @@ pub(crate) fn anonymous() -> Issuer {
 
 /// Parses an `issuer` object. Returns `None` if it is invalid, or if anything other than the
 /// fingerprint is unknown.
-pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Problems) -> Option<Handle> {
+pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Diagnostics) -> Option<Handle> {
     let mut rest = issuer.clone();
     if let Some(rest) = rest.known_mut() {
         rest.root_fingerprint = Attr::Null;
@@ -100,18 +100,22 @@ pub(crate) fn read(issuer: &Attr<IssuerHandle>, diagnostics: &mut Problems) -> O
 }
 
 /// Warns about the values of an external CA. They may be a placeholder, such as `mock_outputs`.
-pub(crate) fn warn(handle: &IssuerHandle) -> Problems {
-    let (mut problems, urls) = (Problems::new(), handle.urls.to_vec());
+pub(crate) fn warn(handle: &IssuerHandle) -> Diagnostics {
+    let (mut diagnostics, urls) = (Diagnostics::new(), handle.urls.to_vec());
     if handle.nodes.known().is_some_and(Vec::is_empty) && !urls.is_empty() {
         for url in urls {
-            check_base(IssuerHandle::ATTRIBUTE, &url, &mut problems);
+            check_base(IssuerHandle::ATTRIBUTE, &url, &mut diagnostics);
         }
-        check_fingerprint(IssuerHandle::ATTRIBUTE, &handle.root_fingerprint, &mut problems);
+        check_fingerprint(IssuerHandle::ATTRIBUTE, &handle.root_fingerprint, &mut diagnostics);
     }
-    problems
+    diagnostics
 }
 
-pub(crate) fn check_fingerprint(place: AttributeName, text: &Attr<String>, found: &mut Problems) {
+pub(crate) fn check_fingerprint(
+    place: AttributeName,
+    text: &Attr<String>,
+    found: &mut Diagnostics,
+) {
     if text.as_deref().is_some_and(|text| fingerprint(text).is_none()) {
         let detail = "Use the SHA-256 that `step certificate fingerprint` prints for the root.";
         found.warning(place, "Invalid root_fingerprint", detail);

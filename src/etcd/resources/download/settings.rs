@@ -2,7 +2,7 @@
 
 use std::env;
 
-use model::{Attr, Model, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics, Model};
 use planner::release::checksums::Archives;
 use runtime::ssh;
 
@@ -70,17 +70,21 @@ pub(crate) fn read_source(download: &Download) -> Source {
 }
 
 /// How archives reach hosts.
-pub(crate) fn read_delivery(download: &Download, diagnostics: &mut Problems) -> Option<Delivery> {
+pub(crate) fn read_delivery(
+    download: &Download,
+    diagnostics: &mut Diagnostics,
+) -> Option<Delivery> {
     let text = or_variable(&download.delivery, "ETCD_DOWNLOAD_DELIVERY");
     let delivery = text?.parse().map_err(|detail: String| {
-        let error = Problem::error("Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY", detail);
+        let error =
+            Diagnostic::error("Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY", detail);
         diagnostics.push(error.at(EtcdConfig::DOWNLOAD.member(Download::DELIVERY)));
     });
     delivery.ok()
 }
 
 /// Reads the checksums that installed archives must match.
-pub(crate) fn read_archives(download: &Download, diagnostics: &mut Problems) -> Archives {
+pub(crate) fn read_archives(download: &Download, diagnostics: &mut Diagnostics) -> Archives {
     let path = or_variable(&download.sha256sums, "ETCD_DOWNLOAD_SHA256SUMS");
     let Some(path) = path.as_deref().map(ssh::at_home) else {
         return Archives::trusting("").unwrap_or_default();
@@ -102,7 +106,7 @@ pub(crate) fn read_archives(download: &Download, diagnostics: &mut Problems) -> 
     archives.unwrap_or_else(|why| {
         let summary = format!("The checksum file cannot be read from {}", path.display());
         let place = EtcdConfig::DOWNLOAD.member(Download::SHA256SUMS);
-        diagnostics.push(Problem::error(summary, why).at(place));
+        diagnostics.push(Diagnostic::error(summary, why).at(place));
         Archives::default()
     })
 }

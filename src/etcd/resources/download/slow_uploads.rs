@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 /// An archive takes a few seconds on a LAN.
 const SLOW: Duration = Duration::from_secs(20);
@@ -32,8 +32,8 @@ impl SlowUploads {
     }
 
     /// A warning after a slow upload, once in each apply.
-    pub(crate) fn warn(&self) -> Problems {
-        let mut problems = Problems::new();
+    pub(crate) fn warn(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         if let Some(elapsed) = self.first.get()
             && !self.is_reported.swap(true, Ordering::Relaxed)
         {
@@ -42,12 +42,12 @@ impl SlowUploads {
                  from this machine.",
                 elapsed.as_secs()
             );
-            problems.warning(Path::NONE, "Uploads to the hosts are slow", cause).hint(
+            diagnostics.warning(Path::NONE, "Uploads to the hosts are slow", cause).hint(
                 "In the provider's download block, set delivery = \"relay\" to upload each \
                  archive once and let the hosts share it, or \"direct\" to let them download it.",
             );
         }
-        problems
+        diagnostics
     }
 }
 

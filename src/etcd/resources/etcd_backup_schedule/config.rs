@@ -1,7 +1,7 @@
 //! Converts a configuration or a state to the planner's types.
 
 use formats::endpoint::Endpoint;
-use model::{Attr, AttributeName, Model as _, Problem, Problems, Value, field::Field, json};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, Model as _, Value, field::Field, json};
 use planner::{
     backup::{Proxy, S3Upload, Secrets, Storage},
     config::{
@@ -46,12 +46,12 @@ pub(super) fn complete(config: &Config, planned: &mut Config) {
 }
 
 /// The validation that the planner does not perform.
-pub(super) fn check(config: &Config) -> Problems {
-    let mut problems = bucket::check(&config.storage);
-    problems.extend(kms::check(&config.storage));
+pub(super) fn check(config: &Config) -> Diagnostics {
+    let mut diagnostics = bucket::check(&config.storage);
+    diagnostics.extend(kms::check(&config.storage));
     let retention = config.retention.or_default();
     if retention.delete_versions.is_true() && retention.node.is_null() {
-        problems.error(
+        diagnostics.error(
             Config::RETENTION.member(RetentionConfig::DELETE_VERSIONS),
             "Missing retention.node",
             "No host would delete backups from the bucket, so delete_versions would have no \
@@ -59,16 +59,16 @@ pub(super) fn check(config: &Config) -> Problems {
         );
     }
     if let Some(schedule) = config.schedule.known() {
-        problems.extend(check_schedule(schedule));
+        diagnostics.extend(check_schedule(schedule));
     }
     if let Some(schedule) = config.rehearsal.or_default().schedule.known() {
-        problems.extend_in(Config::REHEARSAL, check_schedule(schedule));
+        diagnostics.extend_in(Config::REHEARSAL, check_schedule(schedule));
     }
     let Config { cluster, issuer, talos, .. } = config;
-    problems.extend(talos::check(talos));
+    diagnostics.extend(talos::check(talos));
     // With a second source, that is the error.
     if cluster.is_null() && issuer.is_null() {
-        problems.extend(config.check_talos());
+        diagnostics.extend(config.check_talos());
     }
     // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown() && !talos.is_unknown();
@@ -76,7 +76,7 @@ pub(super) fn check(config: &Config) -> Problems {
     if is_known && unset.into_iter().filter(|is_unset| !is_unset).count() != 1 {
         let detail = "Set cluster, such as etcd_cluster.k8s.cluster, or issuer, such as \
                       etcd_step_ca.main.issuer, or add a talos block.";
-        problems.error(
+        diagnostics.error(
             Config::CLUSTER,
             "Exactly one of cluster, issuer and talos is required",
             detail,
@@ -92,7 +92,7 @@ pub(super) fn check(config: &Config) -> Problems {
     for (name, url) in urls {
         if let Some(Err(why)) = url.as_deref().map(word).map(Endpoint::parse) {
             let detail = format!("{name} is not a valid URL: {why}. Its pings will fail.");
-            problems.warning(Config::PING.member(name), "Invalid URL", detail);
+            diagnostics.warning(Config::PING.member(name), "Invalid URL", detail);
         }
     }
     let has_passphrase = config.storage.passphrase.known().is_some();
@@ -100,9 +100,9 @@ pub(super) fn check(config: &Config) -> Problems {
         let detail = "Write-only attributes are not stored in the state, so the provider cannot \
                       detect changes to them. Set secrets_version = 1, and increase it whenever \
                       one of them changes.";
-        problems.error(Config::SECRETS_VERSION, "Missing secrets_version", detail);
+        diagnostics.error(Config::SECRETS_VERSION, "Missing secrets_version", detail);
     }
-    problems
+    diagnostics
 }
 
 /// Refuses an installation with incomplete or invalid secrets.
@@ -110,7 +110,7 @@ pub(super) fn require_secrets(
     config: &Config,
     view: &View,
     updates: &[SecretsUpdate],
-) -> Result<(), Problem> {
+) -> Result<(), Diagnostic> {
     if updates.iter().all(|update| update.written.is_empty() && !update.replaces_file) {
         return Ok(());
     }
@@ -119,11 +119,11 @@ pub(super) fn require_secrets(
 }
 
 /// Errors in the secrets that this run was given.
-pub(super) fn check_write_only(config: &Config) -> Problems {
+pub(super) fn check_write_only(config: &Config) -> Diagnostics {
     let storage = &config.storage;
-    let mut problems = passphrase::check(storage);
-    if problems.has_errors() {
-        return problems;
+    let mut diagnostics = passphrase::check(storage);
+    if diagnostics.has_errors() {
+        return diagnostics;
     }
     let missing = secrets::missing_for_creation(config).require();
     let is_complete = missing.is_ok();
@@ -142,7 +142,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
         && config.proxy.is_wholly_known();
     let secrets = secrets(config);
     if is_known && is_complete && config.secrets_version.known().is_some() && !has_any(&secrets) {
-        problems
+        diagnostics
             .error(
                 Config::SECRETS_VERSION,
                 "secrets_version is set, but there are no secrets",
@@ -155,7 +155,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
         && !proxy.url.is_empty()
         && store::check_proxy(proxy).is_err()
     {
-        problems.error(
+        diagnostics.error(
             Config::PROXY,
             "Invalid proxy URL",
             "proxy.url must have the form http://[user:password@]host:port, or the same with \
@@ -170,7 +170,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
         && let Err(error) = store::check_identity(identity, &recipients)
     {
         let cause = diagnostics::sentence(&error.to_string());
-        problems
+        diagnostics
             .error(
                 Config::REHEARSAL.member(RehearsalConfig::IDENTITY),
                 "The restore test cannot decrypt the backups",
@@ -181,7 +181,7 @@ pub(super) fn check_write_only(config: &Config) -> Problems {
                  file(\"identity.txt\").",
             );
     }
-    problems
+    diagnostics
 }
 
 /// Whether any secret is set.
@@ -231,7 +231,7 @@ pub(super) fn secrets(config: &Config) -> Secrets {
 }
 
 /// Reads a configuration, plan or state.
-pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired> {
+pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desired> {
     let (nodes, cluster) = (&config.common.nodes, &config.cluster);
     if !nodes.is_null() {
         diagnostics.extend(nodes.check());
@@ -255,7 +255,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         }
         None if cluster.is_null() => {
             // `check` reports its problems.
-            let source = config.talos.known().and_then(|talos| talos.read(&mut Problems::new()));
+            let source = config.talos.known().and_then(|talos| talos.read(&mut Diagnostics::new()));
             let keys = nodes.entries.keys().filter_map(|key| NodeKey::parse(key).ok());
             source.map(|source| Cluster::of_talos(source, keys))
         }
@@ -275,12 +275,12 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         read_interval(&config.point_in_time_recovery.or_default(), diagnostics);
     }
     let desired = source.and_then(|of_cluster| {
-        let mut problems = Problems::default();
-        let desired = Desired::read(config, of_cluster, &mut problems);
+        let mut found = Diagnostics::default();
+        let desired = Desired::read(config, of_cluster, &mut found);
         if is_invalid {
-            problems.leave_out(&[Common::NODES]);
+            found.leave_out(&[Common::NODES]);
         }
-        diagnostics.extend(problems);
+        diagnostics.extend(found);
         desired
             .filter(|_| !is_invalid)
             .map(|desired| Desired { record: record_of(config), ..desired })
@@ -312,16 +312,19 @@ mod tests {
         (s3.place.bucket, s3.place.region) = ("s3://acme/prod".into(), "eu-central-1".into());
         let mut config = Config { cluster: Attr::unknown(), ..Config::default() };
         config.storage.s3 = s3.into();
-        let mut problems = Problems::new();
-        read(&config, &mut problems);
-        assert!(problems.iter().any(|problem| problem.summary == "Invalid bucket"), "{problems:?}");
+        let mut diagnostics = Diagnostics::new();
+        read(&config, &mut diagnostics);
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.summary == "Invalid bucket"),
+            "{diagnostics:?}"
+        );
     }
 
     #[test]
     fn a_missing_cluster_and_issuer_is_reported_once() {
         let mut config = Config::default();
         config.common.name = "nightly".into();
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         assert!(read(&config, &mut diagnostics).desired.is_none());
         diagnostics.extend(check(&config));
         let summaries = diagnostics.iter().map(|found| found.summary.as_str());

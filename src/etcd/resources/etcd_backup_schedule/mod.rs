@@ -7,7 +7,7 @@ mod work;
 use formats::{backup::talos::credentials, digest::sha256, pki::pem};
 use futures::future::BoxFuture;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::{delta::progress_file, record_file},
     config::secrets::Missing,
@@ -46,7 +46,7 @@ impl Kind for EtcdBackupSchedule {
     // Otherwise its timer and credentials would stay on hosts, in no state.
     const ROLLS_BACK_CREATION: bool = true;
 
-    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
         config::read(values, diagnostics)
     }
 
@@ -54,14 +54,14 @@ impl Kind for EtcdBackupSchedule {
         config::complete(&change.config, planned);
     }
 
-    fn check(values: &Config, _archives: &Archives) -> Problems {
+    fn check(values: &Config, _archives: &Archives) -> Diagnostics {
         config::check(values)
     }
 
     /// Only steps need the write-only attributes.
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
         if planned.common.reports.change_plan == change.prior.common.reports.change_plan {
-            return Problems::new();
+            return Diagnostics::new();
         }
         let mut found = config::check_write_only(&change.config);
         // Otherwise `query` knows which secrets the hosts lack.
@@ -77,11 +77,11 @@ impl Kind for EtcdBackupSchedule {
         found
     }
 
-    fn check_configuration(config: &Config) -> Problems {
+    fn check_configuration(config: &Config) -> Diagnostics {
         config.check_access_keys()
     }
 
-    fn require_secrets(config: &Config, view: &View) -> Result<(), Problem> {
+    fn require_secrets(config: &Config, view: &View) -> Result<(), Diagnostic> {
         if signs_certificate(view) {
             talos::authority(&config.talos.or_default())?;
         }
@@ -126,7 +126,7 @@ impl Kind for EtcdBackupSchedule {
         view: &'a mut View,
         config: &'a Config,
         _planned: &'a mut Config,
-        diagnostics: &'a mut Problems,
+        diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             check_joining::<Self>(target, view, diagnostics).await;
@@ -143,7 +143,8 @@ impl Kind for EtcdBackupSchedule {
                 let request = |key: &_| Self::request(configured, key, stage);
                 // The refresh has reported hosts that cannot be reached.
                 let facts =
-                    probe(&target.hosts, &configured.owner(), request, &mut Problems::new()).await;
+                    probe(&target.hosts, &configured.owner(), request, &mut Diagnostics::new())
+                        .await;
                 view.answers = Some(Observed::of(facts));
             }
         })
@@ -160,7 +161,10 @@ impl Kind for EtcdBackupSchedule {
         })
     }
 
-    fn notify<'a>(target: &'a Target<Desired>, event: Event<'a, Self>) -> BoxFuture<'a, Problems> {
+    fn notify<'a>(
+        target: &'a Target<Desired>,
+        event: Event<'a, Self>,
+    ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let Target { hosts, desired, .. } = target;
             let (subject, location) = (&desired.cluster, desired.location());
@@ -170,16 +174,16 @@ impl Kind for EtcdBackupSchedule {
                     if subject.ca_directory.is_some() && desired.s3.is_some() =>
                 {
                     access::save(hosts, hosts.keys().collect(), &subject.name, &subject.id).await;
-                    Problems::new()
+                    Diagnostics::new()
                 }
                 Event::Removed => {
                     let detail = format!(
                         "They remain in {location}. The timers that took and expired them are gone."
                     );
-                    Problem::warning(format!("Backups of {} are kept", subject.label()), detail)
+                    Diagnostic::warning(format!("Backups of {} are kept", subject.label()), detail)
                         .into()
                 }
-                _ => Problems::new(),
+                _ => Diagnostics::new(),
             }
         })
     }

@@ -90,7 +90,7 @@ pub(super) async fn certify(
         .await?;
     let signed = authority.sign(&created.csr_pem);
     let chain_pem =
-        signed.map_err(|error| talos::problem("Cannot sign the certificate", &error))?;
+        signed.map_err(|error| talos::diagnostic("Cannot sign the certificate", &error))?;
     let path = files.certificate_file;
     let request =
         InstallCertificateRequest { owner, id, path, key_path, chain_pem, user, group, mode };

@@ -1,6 +1,6 @@
 //! Validates a configuration or a state, as far as the planner cannot.
 
-use model::{Model as _, Problem, Problems};
+use model::{Diagnostic, Diagnostics, Model as _};
 use planner::{
     config::{
         common::{Common, record},
@@ -19,7 +19,7 @@ use crate::{
 
 /// Reserves the files of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
+pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Diagnostics {
     let mut conflicts = Vec::new();
     for (attribute, path) in planned.paths() {
         let Some(path) = path.known() else {
@@ -29,7 +29,7 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
             // The same address can lead to different machines.
             let route = format!("{} {:?} {:?}", node.host, node.port, node.ssh_profile);
             if !context.names.take(When::Planned, path, [route.as_str()]) {
-                let error = Problem::error(
+                let error = Diagnostic::error(
                     format!("Two certificates use {path} on {}", node.host),
                     "Another new etcd_client_certificate in this configuration has the same path \
                      on this host. The default paths contain only the cluster's name.",
@@ -44,11 +44,11 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
     }
     // The hint covers all of them.
     let first = conflicts.into_iter().next();
-    first.map_or_else(Problems::new, Problems::from)
+    first.map_or_else(Diagnostics::new, Diagnostics::from)
 }
 
 /// Reads a configuration, plan or state.
-pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired> {
+pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Read<Desired> {
     let nodes = config.common.nodes.clone();
     diagnostics.extend(nodes.check());
     let cluster = &config.cluster;
@@ -73,14 +73,14 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
     }
     let desired = known.and_then(|(cluster, issuer)| {
-        let mut problems = Problems::default();
+        let mut found = Diagnostics::default();
         let roots =
             root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
-        let desired = Desired::read(config, cluster, issuer.issuer.clone(), roots, &mut problems);
+        let desired = Desired::read(config, cluster, issuer.issuer.clone(), roots, &mut found);
         if is_invalid {
-            problems.leave_out(&[Common::NODES]);
+            found.leave_out(&[Common::NODES]);
         }
-        diagnostics.extend(problems);
+        diagnostics.extend(found);
         desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: config.common.id.or_default(),
             record: record(config),
@@ -91,11 +91,11 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
 }
 
 /// Checks that a creation has the password that an external CA needs.
-pub(super) fn check_password(desired: &Desired, config: &Config) -> Problems {
+pub(super) fn check_password(desired: &Desired, config: &Config) -> Diagnostics {
     if !desired.issuer.is_external() || !config.issuer_password.is_null() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let detail = "The cluster uses an external step-ca. Set issuer_password to the password of \
                   its provisioner.";
-    Problem::error("issuer_password is required", detail).at(Config::ISSUER_PASSWORD).into()
+    Diagnostic::error("issuer_password is required", detail).at(Config::ISSUER_PASSWORD).into()
 }

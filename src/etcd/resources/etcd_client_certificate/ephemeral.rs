@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures::future::BoxFuture;
 use host::proto::{Consumer, SignRequest};
-use model::{Attr, Model, Problem, Problems, Schema, Type, Value, field::Data};
+use model::{Attr, Diagnostic, Diagnostics, Model, Schema, Type, Value, field::Data};
 use planner::{
     config::{cluster_handle::ClusterHandle, descriptions::CLUSTER_REFERENCE, duration},
     pki::common_name,
@@ -63,8 +63,8 @@ impl Data for WithoutSsh {
         handle.object()
     }
 
-    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
-        ClusterHandle::decode(value, problems).map(Self)
+    fn decode(value: &Value, diagnostics: &mut Diagnostics) -> Option<Self> {
+        ClusterHandle::decode(value, diagnostics).map(Self)
     }
 
     fn encode(&self) -> Value {
@@ -84,20 +84,20 @@ impl DataSource<Config> for EphemeralCertificate {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             common_name::check(config.common_name.as_deref(), &mut diagnostics);
             diagnostics.extend(lifetime_s(&config.lifetime).err().unwrap_or_default());
             diagnostics
         })
     }
 
-    fn read(&self, mut config: Config) -> BoxFuture<'_, (Option<Config>, Problems)> {
+    fn read(&self, mut config: Config) -> BoxFuture<'_, (Option<Config>, Diagnostics)> {
         Box::pin(async move {
             if !config.unknown_inputs().is_empty() {
                 config.mark_computed_unknown();
-                return (Some(config), Problems::new());
+                return (Some(config), Diagnostics::new());
             }
             let diagnostics = self.issue(&mut config).await.err();
             (Some(config), diagnostics.unwrap_or_default())
@@ -106,8 +106,8 @@ impl DataSource<Config> for EphemeralCertificate {
 }
 
 impl EphemeralCertificate {
-    async fn issue(&self, config: &mut Config) -> Result<(), Problems> {
-        let mut diagnostics = Problems::new();
+    async fn issue(&self, config: &mut Config) -> Result<(), Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
         let given = &config.cluster.cloned().map(|handle| handle.0).into();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((cluster, cluster_handle::read_issuer(given, &mut diagnostics)?))
@@ -115,14 +115,14 @@ impl EphemeralCertificate {
         let (cluster, handle) = read.ok_or(diagnostics)?;
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot issue a client certificate for cluster {}", cluster.name);
-            Problem::error(summary, diagnostics::sentence(why))
+            Diagnostic::error(summary, diagnostics::sentence(why))
                 .with_hint(diagnostics::sentence(hint))
                 .at(Config::CLUSTER)
         };
-        let (issuer, mut problems) = (&handle.issuer, Problems::default());
-        let name = common_name::read(config.common_name.as_deref(), &cluster.name, &mut problems);
-        if problems.has_errors() {
-            return Err(problems);
+        let (issuer, mut found) = (&handle.issuer, Diagnostics::default());
+        let name = common_name::read(config.common_name.as_deref(), &cluster.name, &mut found);
+        if found.has_errors() {
+            return Err(found);
         }
         let (key, csr_pem) = new_key(&name, &cluster.client_name)
             .map_err(|error| failed(&format!("generating the private key failed: {error}"), ""))?;
@@ -167,7 +167,7 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
     Ok((key, request))
 }
 
-fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Problems> {
+fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Diagnostics> {
     let given = lifetime.as_deref().unwrap_or("1h");
     let seconds = duration::milliseconds(given).and_then(|ms| u32::try_from(ms / 1000).ok());
     seconds.filter(|seconds| (60..=24 * 3600).contains(seconds)).ok_or_else(|| {
@@ -175,7 +175,7 @@ fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Problems> {
             "\"{given}\" is not a duration between \"1m\" and \"24h\".{}",
             duration::spelling(given)
         );
-        Problem::error("Invalid lifetime", detail).at(Config::LIFETIME).into()
+        Diagnostic::error("Invalid lifetime", detail).at(Config::LIFETIME).into()
     })
 }
 

@@ -7,7 +7,7 @@ mod work;
 
 use futures::future::BoxFuture;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
-use model::{Attr, Model as _, Problems};
+use model::{Attr, Diagnostics, Model as _};
 use planner::{
     etcd_client_certificate::{
         Config, Desired, Step, View, observed_paths, plan, renewing, unannounced_reload, units,
@@ -43,7 +43,7 @@ impl Kind for EtcdClientCertificate {
     type Config = Config;
     type Desired = Desired;
 
-    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
         config::read(values, diagnostics)
     }
 
@@ -51,13 +51,13 @@ impl Kind for EtcdClientCertificate {
         planned.complete(&change.config);
     }
 
-    fn check(config: &Config, _archives: &Archives) -> Problems {
+    fn check(config: &Config, _archives: &Archives) -> Diagnostics {
         let mut diagnostics = config.check_cluster();
         diagnostics.extend(revocation::check_cluster(&config.revoke_on_destroy, &config.cluster));
         diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Config) -> Problems {
+    fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         config::reserve_paths(context, planned)
     }
 
@@ -99,7 +99,7 @@ impl Kind for EtcdClientCertificate {
         view: &'a mut View,
         config: &'a Config,
         _planned: &'a mut Config,
-        diagnostics: &'a mut Problems,
+        diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if stage == Stage::PlanCreation {
@@ -127,7 +127,7 @@ impl Kind for EtcdClientCertificate {
         })
     }
 
-    fn check_removal(state: &Config) -> Problems {
+    fn check_removal(state: &Config) -> Diagnostics {
         revocation::announce(&state.revoke_on_destroy, &state.cluster)
     }
 
@@ -135,7 +135,7 @@ impl Kind for EtcdClientCertificate {
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
-    ) -> BoxFuture<'a, Result<Problems, Problems>> {
+    ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
             let (context, on_destroy) = (target.hosts.context(), &state.revoke_on_destroy);
             let revoked =

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use host::proto::Consumer;
-use model::{Model as _, Path, Problems, json};
+use model::{Diagnostics, Model as _, Path, json};
 use planner::{
     config::timeouts::Operation,
     etcd_cluster::{self, ClusterState, Config, Desired, Observed, names},
@@ -114,7 +114,7 @@ pub(crate) async fn remove_unfinished(
     context: &Arc<Context>,
     ca: &Hosts,
     consumer: &Consumer,
-) -> Option<Problems> {
+) -> Option<Diagnostics> {
     let (mut state, target) = registered(context, consumer)?;
     // Members that are down may have had quorum without recording it, so their data is only ever
     // moved aside.

@@ -7,7 +7,7 @@ use host::{
     proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest},
     rpc,
 };
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planner::{
     etcd_cluster::{Desired, KEY_MODE, Role, admitted, names, subject},
     name::NodeKey,
@@ -106,7 +106,7 @@ fn consumer(desired: &Desired) -> Consumer {
 }
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
-pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
+pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
     let answers = ca.call_all(STANDBY_GRACE, |key| {
         let request = EnterConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
@@ -115,7 +115,7 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
         ca.call(key, "EnterConsumer", rpc!(enter_consumer, request))
     });
     let answers = answers.await;
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     if let Some((_, Err(error))) = answers.iter().max_by_key(|(_, answer)| answer.is_ok()) {
         diagnostics
             .warning(
@@ -134,7 +134,7 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
 }
 
 /// Removes the cluster from the CA's register. A failure is a warning.
-pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
+pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
     let requests = ca.keys().map(|key| {
         let request = ForgetConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
@@ -143,7 +143,7 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
         ca.call(key, "ForgetConsumer", rpc!(forget_consumer, request))
     });
     let answers = join_all(requests).await;
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     for error in answers.into_iter().filter_map(Result::err) {
         diagnostics.warning(
             Path::NONE,

@@ -1,6 +1,6 @@
 //! Converts a configuration or state to the planner's desired state.
 
-use model::{Model as _, Problems};
+use model::{Diagnostics, Model as _};
 use planner::{
     config::common::{Common, record},
     etcd_cluster::{Config, Desired},
@@ -13,7 +13,7 @@ use crate::{config::issuer_handle, on_hosts::Read, x509::root_certificate};
 pub(super) fn read(
     config: &Config,
     archives: &Archives,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Read<Desired> {
     let nodes = config.common.nodes.clone();
     let of_nodes = nodes.check();
@@ -32,11 +32,11 @@ pub(super) fn read(
     let roots =
         root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
     let is_complete = issuer.is_some() && !diagnostics.has_errors();
-    let mut problems = Problems::default();
+    let mut found = Diagnostics::default();
     // Everything else can be validated before the issuer is known.
     let known = issuer.as_ref().map(|handle| handle.issuer.clone());
     let signer = known.unwrap_or_else(issuer_handle::anonymous);
-    let desired = Desired::read(config, signer, roots, archives, &mut problems)
+    let desired = Desired::read(config, signer, roots, archives, &mut found)
         .filter(|_| is_complete)
         .map(|mut desired| {
             desired.id = config.common.id.or_default();
@@ -44,9 +44,9 @@ pub(super) fn read(
             desired
         });
     if has_bad_nodes {
-        problems.leave_out(&[Common::NODES]);
+        found.leave_out(&[Common::NODES]);
     }
-    diagnostics.extend(problems);
+    diagnostics.extend(found);
     Read { unknown: config.unknown(), nodes, issuer, desired }
 }
 
@@ -77,11 +77,11 @@ mod tests {
         for (name, value) in changes {
             values.set(name, value.clone());
         }
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         let config = Config::from_value(&values, &mut diagnostics);
         let read = read(&config, &Archives::default(), &mut diagnostics);
         assert!(read.desired.is_none(), "the issuer is not known");
-        let line = |found: &model::Problem| {
+        let line = |found: &model::Diagnostic| {
             format!("{}: {}", found.path.clone().in_source(), found.detail())
         };
         diagnostics.iter().map(line).collect()
@@ -94,7 +94,7 @@ mod tests {
         later.options.attributes =
             [("heartbeat_interval_ms", Attr::unknown())].into_iter().collect();
         let nodes = Value::object([("1", Value::unknown())]);
-        later.common.nodes = Nodes::decode(&nodes, &mut Problems::new());
+        later.common.nodes = Nodes::decode(&nodes, &mut Diagnostics::new());
         later.issuer = Attr::Known(IssuerHandle {
             root_fingerprint: Attr::unknown(),
             ..IssuerHandle::default()

@@ -1,7 +1,7 @@
 //! A restore from a data directory that has survived its host's installation.
 
 use host::{proto::SetDataAsideRequest, rpc};
-use model::Problem;
+use model::Diagnostic;
 use planner::{
     etcd_cluster::{
         Desired, DiskSource, Observed,
@@ -25,7 +25,7 @@ pub(super) async fn move_aside(
     hosts: &Hosts,
     desired: &Desired,
     observed: &Observed,
-) -> Result<Option<Problem>, HostError> {
+) -> Result<Option<Diagnostic>, HostError> {
     let mut lines = Vec::new();
     for (key, path) in old_directories(desired, observed) {
         let host = observed.host(&key);
@@ -52,7 +52,7 @@ pub(super) async fn move_aside(
     }
     Ok((!lines.is_empty()).then(|| {
         let detail = format!("Delete it when you no longer need it:\n{}", lines.join("\n"));
-        Problem::warning(
+        Diagnostic::warning(
             format!("The old data of cluster {} was moved aside", desired.name),
             detail,
         )

@@ -1,6 +1,6 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
-use model::{Attr, AttributeName, Path, Problems, Severity, field::Field as _};
+use model::{Attr, AttributeName, Diagnostics, Path, Severity, field::Field as _};
 use planner::{
     backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
     config::timeouts::Operation,
@@ -8,7 +8,7 @@ use planner::{
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
 };
-use runtime::diagnostics::ToProblem;
+use runtime::diagnostics::ToDiagnostic;
 
 use super::observe;
 use crate::{
@@ -24,47 +24,50 @@ use crate::{
 const NAME: AttributeName = Config::FINAL_SNAPSHOT;
 
 /// Validates the block, if it is fully known.
-pub(super) fn check(block: &Attr<FinalSnapshot>) -> Problems {
-    let (mut problems, Some(known)) = (Problems::default(), block.known()) else {
-        return Problems::new();
+pub(super) fn check(block: &Attr<FinalSnapshot>) -> Diagnostics {
+    let (mut diagnostics, Some(known)) = (Diagnostics::default(), block.known()) else {
+        return Diagnostics::new();
     };
     let storage = known.storage();
     if block.is_wholly_known()
         && let Err(mut found) = snapshot::destination(&storage, &known.local)
     {
         // Core cannot find the line of a block, or of an attribute that is not set.
-        for problem in found.0.iter_mut().filter(|one| one.path == Path::NONE) {
-            problem.path = Keys::RECIPIENTS.into();
+        for diagnostic in found.0.iter_mut().filter(|one| one.path == Path::NONE) {
+            diagnostic.path = Keys::RECIPIENTS.into();
         }
-        problems.extend_in(NAME, found);
+        diagnostics.extend_in(NAME, found);
     }
-    problems.extend_in(NAME, kms::check(&storage));
-    problems.extend_in(NAME, local_directory::check(&known.local));
-    problems
+    diagnostics.extend_in(NAME, kms::check(&storage));
+    diagnostics.extend_in(NAME, local_directory::check(&known.local));
+    diagnostics
 }
 
 /// Refuses a removal that would leave the only copy of the data in a cache.
-pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Problems {
-    let (mut problems, block) = (Problems::default(), block.or_default());
-    problems.extend_in(NAME, local_directory::check(&block.local));
+pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Diagnostics {
+    let (mut diagnostics, block) = (Diagnostics::default(), block.or_default());
+    diagnostics.extend_in(NAME, local_directory::check(&block.local));
     if block.s3.is_null() {
-        for problem in &mut problems.0 {
-            problem.severity = Severity::Error;
-            problem.hint.push_str(
+        for diagnostic in &mut diagnostics.0 {
+            diagnostic.severity = Severity::Error;
+            diagnostic.hint.push_str(
                 " Apply that change before the destroy, which reads final_snapshot from the \
                  state. Nothing was removed.",
             );
         }
     }
-    problems
+    diagnostics
 }
 
 /// Takes the snapshot, if one is configured, and reports its location.
 ///
 /// # Errors
 /// The snapshot failed, so the cluster must not be removed.
-pub(super) async fn take(target: &Target<Desired>, state: &Config) -> Result<Problems, Problems> {
-    let mut diagnostics = Problems::new();
+pub(super) async fn take(
+    target: &Target<Desired>,
+    state: &Config,
+) -> Result<Diagnostics, Diagnostics> {
+    let mut diagnostics = Diagnostics::new();
     let Some(block) = state.final_snapshot.known() else {
         return Ok(diagnostics);
     };
@@ -75,12 +78,12 @@ pub(super) async fn take(target: &Target<Desired>, state: &Config) -> Result<Pro
         Ok(taken) => taken.location,
         Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
             let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
-            let mut failed = error.problem(summary);
+            let mut failed = error.diagnostic(summary);
             failed.add_line(
                 "Nothing was removed. To destroy the cluster without a snapshot, remove the \
                  final_snapshot block and apply first.",
             );
-            Problems::from(failed)
+            Diagnostics::from(failed)
         })?,
     };
     diagnostics.warning(
@@ -98,7 +101,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> 
     if needs_new_final_snapshot(&Observed::of(facts)) {
         return None;
     }
-    let cluster = cluster_handle::identify(&state.cluster, &mut Problems::new())?;
+    let cluster = cluster_handle::identify(&state.cluster, &mut Diagnostics::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let name = earlier_final_snapshot(&files, target.desired.identity(), now_ms() / 1000)?;

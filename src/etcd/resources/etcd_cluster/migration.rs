@@ -3,13 +3,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planner::{
     config::{cluster_handle::ClusterHandle, timeouts::Operation},
     etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
 };
-use runtime::diagnostics::{self, ToProblem};
+use runtime::diagnostics::{self, ToDiagnostic};
 
 use super::{observe, work};
 use crate::{
@@ -55,7 +55,7 @@ fn cutover(id: &str) -> String {
 async fn withdrawal(
     target: &Target<Desired>,
     limit: Duration,
-) -> Result<(Desired, Observed, Plan), Problems> {
+) -> Result<(Desired, Observed, Plan), Diagnostics> {
     let desired = target.desired.with(|next| next.change.is_withdrawal = true);
     let observed = Observed::of(observe::all(&target.hosts, &desired, limit).await.0);
     let plan = plan(&desired, &observed);
@@ -71,11 +71,11 @@ fn title(desired: &Desired) -> String {
 }
 
 /// Announces what a destroy does while the old members remain, or refuses it.
-pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Problems {
+pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Diagnostics {
     if let Err(refusal) = withdrawal(target, PLAN_TIMEOUT).await {
         return refusal;
     }
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     diagnostics
         .warning(
             Path::NONE,
@@ -98,16 +98,16 @@ pub(super) async fn withdraw(
     context: &Arc<Context>,
     target: &Target<Desired>,
     state: &Config,
-) -> Result<Problems, Problems> {
+) -> Result<Diagnostics, Diagnostics> {
     let (desired, observed, plan) =
         withdrawal(target, state.common.timeouts.limit(Operation::Read)).await?;
     if plan.steps.is_empty() {
-        return Ok(Problems::new());
+        return Ok(Diagnostics::new());
     }
     let (what, owner) = (title(&desired), desired.owner());
     let (locked, _) = session::lock_reached(&target.hosts, &owner, &observed.hosts)
         .await
-        .map_err(|error| error.problem(format!("{what} could not start")))?;
+        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
     let job = Job {
         warnings: &std::sync::Mutex::default(),
         leaving: None,
@@ -123,5 +123,5 @@ pub(super) async fn withdraw(
     let result = Box::pin(work::converge_once(&job, limits)).await;
     locked.release().await;
     result.map_err(|error| diagnostics::run(&what, &error, NOTHING_DESTROYED))?;
-    Ok(Problems::new())
+    Ok(Diagnostics::new())
 }

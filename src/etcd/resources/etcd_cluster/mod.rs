@@ -24,7 +24,7 @@ use std::{sync::Arc, time::Duration};
 use formats::mutex::held;
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 use planner::{
     etcd_cluster::{
         Answers, Config, Desired, View, backup_to_restore, copies::has_unmanaged_data, incarnation,
@@ -75,7 +75,7 @@ impl Kind for EtcdCluster {
     type Config = Config;
     type Desired = Desired;
 
-    fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+    fn read(values: &Config, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
         config::read(values, archives, diagnostics)
     }
 
@@ -83,32 +83,32 @@ impl Kind for EtcdCluster {
         planned.complete(&change.prior, &change.config, archives);
     }
 
-    fn check(config: &Config, archives: &Archives) -> Problems {
-        let mut problems = config.check_pins(archives);
-        problems.extend(final_snapshot::check(&config.final_snapshot));
-        problems.extend(restore::point_in_time::check(&config.restore.or_default()));
-        problems
+    fn check(config: &Config, archives: &Archives) -> Diagnostics {
+        let mut diagnostics = config.check_pins(archives);
+        diagnostics.extend(final_snapshot::check(&config.final_snapshot));
+        diagnostics.extend(restore::point_in_time::check(&config.restore.or_default()));
+        diagnostics
     }
 
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
         let (prior, planned) = (change.prior.restore.or_default(), planned.restore.or_default());
-        let mut problems = restore::check_change(&prior, &planned);
+        let mut diagnostics = restore::check_change(&prior, &planned);
         if change.is_creation() {
-            problems.extend(change.config.check_default_version());
+            diagnostics.extend(change.config.check_default_version());
         }
-        problems
+        diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Config) -> Problems {
+    fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         unused::note(context, planned);
         restored::note(context, planned);
-        Problems::new()
+        Diagnostics::new()
     }
 
-    fn check_configuration(config: &Config) -> Problems {
-        let mut problems = issuer_handle::warn(&config.issuer.or_default());
-        problems.extend_in(Config::RESTORE, config.restore.or_default().check());
-        problems
+    fn check_configuration(config: &Config) -> Diagnostics {
+        let mut diagnostics = issuer_handle::warn(&config.issuer.or_default());
+        diagnostics.extend_in(Config::RESTORE, config.restore.or_default().check());
+        diagnostics
     }
 
     /// Only plans call this, so it can forget what a recreation restores again.
@@ -214,7 +214,10 @@ impl Kind for EtcdCluster {
         })
     }
 
-    fn query_early(target: &Target<Desired>, stage: Stage) -> BoxFuture<'_, (Answers, Problems)> {
+    fn query_early(
+        target: &Target<Desired>,
+        stage: Stage,
+    ) -> BoxFuture<'_, (Answers, Diagnostics)> {
         Box::pin(questions::query_ca(target, stage))
     }
 
@@ -224,7 +227,7 @@ impl Kind for EtcdCluster {
         view: &'a mut View,
         config: &'a Config,
         planned: &'a mut Config,
-        diagnostics: &'a mut Problems,
+        diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             questions::query(target, stage, view, diagnostics).await;
@@ -286,17 +289,17 @@ impl Kind for EtcdCluster {
         )
     }
 
-    fn check_removal(state: &Config) -> Problems {
+    fn check_removal(state: &Config) -> Diagnostics {
         final_snapshot::check_removal(&state.final_snapshot)
     }
 
     fn plan_removal<'a>(
         _context: &'a Arc<Context>,
         target: &'a Target<Desired>,
-    ) -> BoxFuture<'a, Problems> {
+    ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             if !target.desired.is_migrating() {
-                return Problems::new();
+                return Diagnostics::new();
             }
             migration::plan_withdrawal(target).await
         })
@@ -305,7 +308,7 @@ impl Kind for EtcdCluster {
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
-    ) -> BoxFuture<'a, Result<Problems, Problems>> {
+    ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
             let warnings = if target.desired.is_migrating() {
                 // The old members keep the data, so no final snapshot is needed.
@@ -317,7 +320,10 @@ impl Kind for EtcdCluster {
         })
     }
 
-    fn notify<'a>(target: &'a Target<Desired>, event: Event<'a, Self>) -> BoxFuture<'a, Problems> {
+    fn notify<'a>(
+        target: &'a Target<Desired>,
+        event: Event<'a, Self>,
+    ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(registration::follow(target, event))
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::ObserveRequest;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_cluster as cluster,
     etcd_cluster::{
@@ -36,7 +36,7 @@ pub(super) async fn query(
     target: &Target<Desired>,
     stage: Stage,
     view: &mut View,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if let Some(planned) = authorities::planned(target.hosts.context(), &target.desired.issuer) {
         view.answers.authorities = planned;
@@ -79,8 +79,8 @@ pub(super) async fn query(
 
 /// Queries the CA's register for a cluster that is new or seems lost. If the CA does not respond,
 /// signing fails too and reports the cause.
-pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
-    let (mut answers, mut warnings) = (Answers::default(), Problems::new());
+pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+    let (mut answers, mut warnings) = (Answers::default(), Diagnostics::new());
     // A CA that does not exist yet has no consumers.
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = registered(target, &mut warnings).await;
@@ -88,7 +88,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
         let is_planned = authorities::planned(target.hosts.context(), issuer).is_some();
         // The same apply may restore the CA, whose own plan reports its state.
         if is_planned && target.desired.restore.is_some() {
-            warnings = Problems::new();
+            warnings = Diagnostics::new();
         }
         if stage == Stage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
             answers.authorities =
@@ -100,14 +100,14 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 
 /// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is
 /// unreachable, because the issuer may be a placeholder.
-async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
+async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
     let desired = &target.desired;
     if target.ca.context().logins.is_read_only() {
         // The apply asks with the full login.
         return None;
     }
     let mut entries = certify::registered(&target.ca, desired).await.unwrap_or_else(|why| {
-        let warning = Problem::warning(
+        let warning = Diagnostic::warning(
             format!("The CA {} is unreachable", desired.issuer.name),
             format!(
                 "{} Until it responds, no certificate can be issued and the apply will fail.",
@@ -158,14 +158,14 @@ async fn answers(
     target: &Target<Desired>,
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Observed {
-    let (owner, mut ignored) = (target.desired.owner(), Problems::new());
+    let (owner, mut ignored) = (target.desired.owner(), Diagnostics::new());
     let mut facts = probe(&target.hosts, &owner, request, &mut ignored).await;
     facts.retain(|_, fact| fact.known().is_some());
     Observed::of(facts)
 }
 
 /// Checks that the version is available for the architectures of the observed hosts.
-async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Problems) {
+async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
     let (desired, context) = (&target.desired, target.hosts.context());
     let observed = architectures(facts);
     let path = cluster::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
@@ -190,7 +190,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
         let Err(error) = context.downloads.offers(&release, configured.as_ref()).await else {
             if configured.is_none() && context.downloads.trusts_mirror_checksums() {
                 let file = release.file_name();
-                let warning = Problem::warning(
+                let warning = Diagnostic::warning(
                     format!("Only the mirror's checksum verifies {file}"),
                     "This provider version does not know the SHA-256 of the archive, so it trusts \
                      the mirror's checksum file.",
@@ -206,14 +206,18 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
         let detail = diagnostics::sentence(&diagnostics::chain(&error));
         let hint = diagnostics::sentence(&error.hint());
         let diagnostic = match error {
-            download::Error::NoSuchRelease { .. } => {
-                Problem::error(format!("No release archive was found for etcd {version}"), detail)
-            }
+            download::Error::NoSuchRelease { .. } => Diagnostic::error(
+                format!("No release archive was found for etcd {version}"),
+                detail,
+            ),
             download::Error::Unverified { .. } => {
                 let what = format!("etcd {version} cannot be verified");
-                Problem::error(what, detail)
+                Diagnostic::error(what, detail)
             }
-            _ => Problem::warning(format!("Could not check whether etcd {version} exists"), detail),
+            _ => Diagnostic::warning(
+                format!("Could not check whether etcd {version} exists"),
+                detail,
+            ),
         };
         diagnostics.push(diagnostic.with_hint(hint).at(Config::VERSION));
     }

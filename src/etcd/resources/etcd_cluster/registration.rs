@@ -1,6 +1,6 @@
 //! Keeps a cluster's entry in the register of its CA current.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::etcd_cluster::{Desired, Registration};
 
 use super::{EtcdCluster, certify};
@@ -9,7 +9,7 @@ use crate::{
     remote::hosts::Hosts,
 };
 
-pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluster>) -> Problems {
+pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluster>) -> Diagnostics {
     let Target { ca, desired, .. } = target;
     match event {
         // The name may still be registered to a creation that was just removed, and the CA would
@@ -18,24 +18,24 @@ pub(super) async fn follow(target: &Target<Desired>, event: Event<'_, EtcdCluste
             Some(former) if former.id != id => {
                 certify::forget(ca, &desired.with(|next| next.id.clone_from(&former.id))).await
             }
-            _ => Problems::new(),
+            _ => Diagnostics::new(),
         },
         Event::Changed { prior } => update(ca, desired, prior).await,
-        Event::GenerationRecorded => Problems::new(),
+        Event::GenerationRecorded => Diagnostics::new(),
         Event::Removed => certify::forget(ca, desired).await,
     }
 }
 
-async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Problems {
-    let Some(former) = &prior.issuer else { return Problems::new() };
+async fn update(ca: &Hosts, desired: &Desired, prior: &Read<Desired>) -> Diagnostics {
+    let Some(former) = &prior.issuer else { return Diagnostics::new() };
     match Registration::after_change(desired, &former.issuer, prior.desired.as_ref()) {
-        Registration::Current => Problems::new(),
+        Registration::Current => Diagnostics::new(),
         Registration::Enter => certify::enter(ca, desired).await,
         Registration::LeaveFormerCa => {
             let registered = desired.with(|next| next.issuer = former.issuer.clone());
             match Hosts::known(ca.context(), &former.nodes) {
                 Ok(ca) => certify::forget(&ca, &registered).await,
-                Err(problems) => problems,
+                Err(diagnostics) => diagnostics,
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
 use host::{proto::ReadRulesRequest, rpc};
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{
     backup::{RestoreConfig, access::Rules},
     etcd_cluster::{
@@ -13,7 +13,7 @@ use planner::{
     timestamp::rfc3339,
     units::size,
 };
-use runtime::diagnostics::ToProblem as _;
+use runtime::diagnostics::ToDiagnostic as _;
 
 use super::restored;
 use crate::{
@@ -26,7 +26,7 @@ pub(super) async fn query(
     stage: Stage,
     view: &mut View,
     config: &Config,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let Some(restore) = &view.desired.restore else {
         return;
@@ -41,7 +41,7 @@ pub(super) async fn query(
         let detail = "The hosts have completed a restore with this trigger.";
         let hint = "To restore again, set a trigger that has not been used.";
         diagnostics.push(
-            Problem::warning(format!("Cluster {name} will not be restored again"), detail)
+            Diagnostic::warning(format!("Cluster {name} will not be restored again"), detail)
                 .with_hint(hint)
                 .at(Config::RESTORE.member(RestoreConfig::TRIGGER)),
         );
@@ -52,9 +52,9 @@ pub(super) async fn query(
         let diagnostic = if is_new {
             let detail = "A new cluster has no members to recover from. Set restore.from to a \
                           backup; member:<key> applies only to an existing cluster.";
-            Problem::error(format!("There is no member {source_member}"), detail)
+            Diagnostic::error(format!("There is no member {source_member}"), detail)
         } else {
-            Problem::warning(
+            Diagnostic::warning(
                 format!("Cluster {name} will be recovered from the data of member {source_member}"),
                 "Writes that this member has not received will be lost, and all other members will \
                  rejoin with its data. Use this only after a permanent loss of quorum. Its data is \
@@ -95,7 +95,7 @@ pub(super) async fn query(
         // be stopped for a missing one.
         Err(error) => {
             diagnostics
-                .push(error.problem(stage == Stage::PlanCreation && view.desired.id.is_empty()));
+                .push(error.diagnostic(stage == Stage::PlanCreation && view.desired.id.is_empty()));
             return;
         }
     };
@@ -114,7 +114,7 @@ pub(super) async fn query(
         LOCKS.to_owned(),
     ];
     diagnostics.push(
-        Problem::warning(
+        Diagnostic::warning(
             format!("Cluster {name} will be restored from {}", found.name),
             paragraphs.map(|text| host::shown(&text)).join("\n\n"),
         )
@@ -150,7 +150,7 @@ pub(super) async fn query(
 }
 
 /// An in-place restore reads the current users and roles, which must fit in one response.
-async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Problems) -> Option<Rules> {
+async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Diagnostics) -> Option<Rules> {
     let desired = &view.desired;
     let key = desired.nodes.keys().find(|key| view.observed.is_healthy(key))?;
     let request = ReadRulesRequest {
@@ -165,7 +165,7 @@ async fn current_rules(hosts: &Hosts, view: &View, diagnostics: &mut Problems) -
                 desired.name
             );
             diagnostics
-                .push(error.problem(summary).at(Config::RESTORE.member(RestoreConfig::FROM)));
+                .push(error.diagnostic(summary).at(Config::RESTORE.member(RestoreConfig::FROM)));
             None
         }
         read => Rules::parse(read.ok()?.rules.first()?),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, List, Model, Problems, Schema};
+use model::{Attr, Diagnostics, List, Model, Schema};
 use planner::config::node::NodeConfig;
 use runtime::setup::ready;
 use tf_plugin::provider::DataSource;
@@ -62,7 +62,7 @@ impl DataSource<Config> for EtcdDiscovery {
         Config::schema()
     }
 
-    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Problems)> {
+    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Diagnostics)> {
         Box::pin(async move {
             let context = match ready(&self.0.get()) {
                 Ok(context) => context,
@@ -93,7 +93,7 @@ impl DataSource<Config> for EtcdDiscovery {
                 problems: problems.map(|problem| problem.sentence.clone()).collect(),
                 ..config
             };
-            (Some(state), Problems::new())
+            (Some(state), Diagnostics::new())
         })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, AttributeName, List, Model, Path, Problem, Problems, Schema, Value};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, List, Model, Path, Schema, Value};
 use planner::{
     config::{address, common::Common, node::NodeConfig},
     etcd_cluster, etcd_step_ca,
@@ -69,9 +69,9 @@ impl ListOnHosts {
 
     /// Reports what the list lacks. Without any response, an empty list would wrongly mean that
     /// nothing exists.
-    fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Problems {
+    fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Diagnostics {
         let plural = self.plural;
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         let problems = inventory.problems.iter();
         let unreachable = bullets(problems.map(|problem| &problem.sentence));
         if !inventory.has_response {
@@ -137,17 +137,17 @@ impl ListResource for ListOnHosts {
         schema
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let hosts = Config::of(config).hosts;
             let is_invalid = |host: &&Attr<String>| {
                 !host.is_unknown() && !host.as_deref().is_some_and(address::is_name)
             };
             let detail = match hosts.as_deref() {
-                None if hosts.is_unknown() => return Problems::new(),
+                None if hosts.is_unknown() => return Diagnostics::new(),
                 None | Some([]) => "Set hosts in the config block to at least one host.".to_owned(),
                 Some(hosts) => match hosts.iter().find(is_invalid).map(Attr::known) {
-                    None => return Problems::new(),
+                    None => return Diagnostics::new(),
                     Some(None) => "hosts must not contain null.".to_owned(),
                     Some(Some(host)) => format!(
                         "{host:?} is not a hostname or an IP address. Set the SSH user and port in \
@@ -155,12 +155,12 @@ impl ListResource for ListOnHosts {
                     ),
                 },
             };
-            let error = Problem::error("Invalid hosts", detail);
+            let error = Diagnostic::error("Invalid hosts", detail);
             error.at(CONFIG_BLOCK.member(Config::HOSTS)).into()
         })
     }
 
-    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Problems)> {
+    fn list(&self, config: Value) -> BoxFuture<'_, (Vec<Listed>, Diagnostics)> {
         Box::pin(async move {
             let context = match ready(&self.shared.get()) {
                 Ok(context) => context,

@@ -5,7 +5,7 @@ use std::{fmt, mem, sync::Mutex, time::Duration};
 
 use formats::mutex::held;
 use futures::future::BoxFuture;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{
     etcd_rbac::{
         Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members,
@@ -14,7 +14,7 @@ use planner::{
     name::NodeKey,
 };
 use runtime::{
-    diagnostics::{self, HostError, ToProblem as _},
+    diagnostics::{self, HostError, ToDiagnostic as _},
     executor::{self, Ensure, Error, Limits, Next, Retry, Work},
 };
 use tokio::time::timeout;
@@ -66,7 +66,7 @@ pub(super) enum Failure {
     #[error(transparent)]
     Transient(HostError),
     #[error("the apply cannot continue")]
-    Permanent(Problems),
+    Permanent(Diagnostics),
 }
 
 impl Work for Run<'_> {
@@ -147,7 +147,7 @@ impl Work for Run<'_> {
 
 impl Run<'_> {
     /// Returns the rules as last observed.
-    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Problems> {
+    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Diagnostics> {
         let stop = &self.members.hosts.context().stop;
         let limits = Limits { timeout: limit, stop: stop.subscribe() };
         // The executor does not abort an observation, at the deadline or when it is canceled.
@@ -161,20 +161,20 @@ impl Run<'_> {
             Some(Ok(_)) => return Ok(progress.rules),
             _ if *stop.borrow() => "was cancelled".to_owned(),
             Some(Err(
-                Error::Observe(Failure::Permanent(problems))
-                | Error::Step { source: Failure::Permanent(problems), .. },
-            )) => return Err(problems),
+                Error::Observe(Failure::Permanent(diagnostics))
+                | Error::Step { source: Failure::Permanent(diagnostics), .. },
+            )) => return Err(diagnostics),
             _ => format!("timed out after {} s", limit.as_secs()),
         };
         let summary = format!("{}: the apply {why}", self.config.what());
-        Err(Problem::error(summary, progress.last_failure + RESUMES).into())
+        Err(Diagnostic::error(summary, progress.last_failure + RESUMES).into())
     }
 
     /// Classifies a failure, and records it if the run continues.
     fn failed(&self, action: &str, error: HostError) -> Failure {
         if self.members.hosts.retry(&error) == Retry::Permanent {
             let summary = format!("{}: cannot {action}", self.config.what());
-            return Failure::Permanent(error.problem(summary).into());
+            return Failure::Permanent(error.diagnostic(summary).into());
         }
         let mut progress = held(&self.progress);
         progress.rounds = 0;
@@ -183,8 +183,8 @@ impl Run<'_> {
         Failure::Transient(error)
     }
 
-    fn not_persistent(&self, first: &Step) -> Problem {
-        Problem::error(
+    fn not_persistent(&self, first: &Step) -> Diagnostic {
+        Diagnostic::error(
             format!("{}: the changes do not persist", self.config.what()),
             format!(
                 "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
@@ -194,35 +194,36 @@ impl Run<'_> {
     }
 
     fn check_version(&self, first: &Step, steps: &[Step], version: &str) -> Result<(), Failure> {
-        let mut problems = Problems::default();
-        check_cluster_version(&self.config.what(), steps, version, &mut problems);
-        if !problems.has_errors() {
+        let mut diagnostics = Diagnostics::default();
+        check_cluster_version(&self.config.what(), steps, version, &mut diagnostics);
+        if !diagnostics.has_errors() {
             return Ok(());
         }
         if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.or_default()) {
-            return Err(Failure::Permanent(problems));
+            return Err(Failure::Permanent(diagnostics));
         }
         // The cluster version rises a few seconds after the last old member has left.
         let why = format!("the cluster version stays {version} until all members are up");
         Err(self.failed(&first.to_string(), HostError::NotYet(why)))
     }
 
-    async fn check(&self, steps: &[Step]) -> Result<(), Problems> {
-        let (announced, mut problems) = (self.baseline.steps(self.desired), Problems::default());
+    async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
+        let (announced, mut diagnostics) =
+            (self.baseline.steps(self.desired), Diagnostics::default());
         if !self.baseline.is_restored {
             check_announced(
                 &self.config.what(),
                 steps,
                 &announced,
                 self.baseline.is_creation,
-                &mut problems,
+                &mut diagnostics,
             );
         }
         if needs_all_members(steps) {
-            self.members.verify(&mut problems).await;
+            self.members.verify(&mut diagnostics).await;
         }
-        if problems.has_errors() {
-            return Err(problems);
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
         }
         Ok(())
     }

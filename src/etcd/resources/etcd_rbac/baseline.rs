@@ -1,6 +1,6 @@
 //! What a plan assumes about the cluster, from the prior state and the last refresh.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::etcd_rbac::{Config, Desired, Rules, Step, Versions, plan};
 use serde_json::{Value as Json, json};
 use tf_plugin::provider::Change;
@@ -27,7 +27,7 @@ impl Baseline {
         if change.is_creation() || is_other_cluster {
             return Self { is_creation: true, is_restored, ..Self::default() };
         }
-        let before = Desired::read(&change.prior, &mut Problems::default()).unwrap_or_default();
+        let before = Desired::read(&change.prior, &mut Diagnostics::default()).unwrap_or_default();
         Self {
             is_creation: false,
             is_restored,

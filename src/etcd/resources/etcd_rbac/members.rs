@@ -9,7 +9,7 @@ use host::{
     },
     rpc,
 };
-use model::Problems;
+use model::Diagnostics;
 use planner::{
     etcd_backup_schedule::Cluster,
     etcd_cluster::server_name,
@@ -43,7 +43,7 @@ pub(super) struct Members {
 
 impl Members {
     /// From a plan or state whose `cluster` and `nodes` are known.
-    pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Problems> {
+    pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Diagnostics> {
         let mut diagnostics = values.nodes.check();
         match cluster_handle::identify(&values.cluster, &mut diagnostics) {
             Some(cluster) if !diagnostics.has_errors() => {
@@ -93,13 +93,13 @@ impl Members {
     }
 
     /// Saves the rules for a recovery on new hosts. Returns warnings.
-    pub(super) async fn save(&self) -> Problems {
+    pub(super) async fn save(&self) -> Diagnostics {
         access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster.name, &self.cluster.id)
             .await
     }
 
     /// Checks that every member's host authenticates as root.
-    pub(super) async fn verify(&self, problems: &mut Problems) {
+    pub(super) async fn verify(&self, diagnostics: &mut Diagnostics) {
         let request = |key: &NodeKey| {
             let mut request = ObserveRequest::default();
             if let Some(member) = self.cluster.members.get(key) {
@@ -116,7 +116,7 @@ impl Members {
         };
         let (facts, _) = observe_hosts(&self.hosts, "", OBSERVE_TIMEOUT, request).await;
         for (key, member) in &self.cluster.members {
-            check_member(key, member, facts.get(key), problems);
+            check_member(key, member, facts.get(key), diagnostics);
         }
     }
 

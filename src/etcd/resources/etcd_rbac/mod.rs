@@ -7,7 +7,7 @@ mod members;
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
-use model::{Attr, Model as _, Path, Problem, Problems, Schema, field::Field as _};
+use model::{Attr, Diagnostic, Diagnostics, Model as _, Path, Schema, field::Field as _};
 use planner::{
     config::timeouts::Operation,
     etcd_rbac::{
@@ -50,14 +50,14 @@ impl Resource<Config> for EtcdRbac {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, values: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, values: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut problems = Problems::default();
-            Desired::read(values, &mut problems);
-            values.check_passwords(&mut problems);
-            problems.extend(values.nodes.check());
-            problems.extend(values.timeouts.check());
-            problems
+            let mut diagnostics = Diagnostics::default();
+            Desired::read(values, &mut diagnostics);
+            values.check_passwords(&mut diagnostics);
+            diagnostics.extend(values.nodes.check());
+            diagnostics.extend(values.timeouts.check());
+            diagnostics
         })
     }
 
@@ -67,11 +67,11 @@ impl Resource<Config> for EtcdRbac {
             if !matches!(setup, Setup::Ready(_)) {
                 return not_read(&setup, current);
             }
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             match self.observe(&current.state).await {
                 Ok(Observed { rules, .. }) => {
-                    let desired =
-                        Desired::read(&current.state, &mut Problems::default()).unwrap_or_default();
+                    let desired = Desired::read(&current.state, &mut Diagnostics::default())
+                        .unwrap_or_default();
                     report(&mut current.state.reports, &drift(&desired, &rules), READY);
                     current.private = store(&rules);
                 }
@@ -91,16 +91,16 @@ impl Resource<Config> for EtcdRbac {
 
     fn plan(&self, change: Change<Config>) -> BoxFuture<'_, Plan<Config>> {
         Box::pin(async move {
-            let (mut planned, mut problems) = (change.planned.clone(), Problems::default());
+            let (mut planned, mut diagnostics) = (change.planned.clone(), Diagnostics::default());
             planned.nodes = change.config.nodes.normalize(&change.prior.nodes);
             planned.reports.clear_drift();
             let what = change.config.what();
             let admin_user = change.config.cluster.member(|cluster| &cluster.admin_user);
             if !admin_user.is_unknown() {
-                check_administrator(admin_user.as_deref(), &mut problems);
+                check_administrator(admin_user.as_deref(), &mut diagnostics);
             }
             let baseline = self.baseline(&change);
-            let desired = Desired::read(&change.config, &mut problems);
+            let desired = Desired::read(&change.config, &mut diagnostics);
             let is_password_only = |values: &Config| {
                 let cluster = values.cluster.known();
                 cluster.is_some_and(|cluster| cluster.password_only_clients.is_true())
@@ -110,23 +110,23 @@ impl Resource<Config> for EtcdRbac {
                     &what,
                     desired,
                     !is_password_only(&change.prior),
-                    &mut problems,
+                    &mut diagnostics,
                 );
             }
             let mut steps = Vec::new();
             match &desired {
-                Some(_) if problems.has_errors() => {}
+                Some(_) if diagnostics.has_errors() => {}
                 Some(desired) => {
                     steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
                     steps.extend(
                         (baseline.is_restored && !baseline.is_creation)
                             .then(|| AFTER_RESTORE.to_owned()),
                     );
-                    self.check(&change, &baseline, desired, &mut problems).await;
+                    self.check(&change, &baseline, desired, &mut diagnostics).await;
                 }
                 None if self.has_no_clients(&change.config) => {}
                 None => {
-                    problems.warning(
+                    diagnostics.warning(
                         Path::NONE,
                         format!("{what}: clients may lose access"),
                         "Some users or roles are known only after apply, so the plan cannot list \
@@ -144,7 +144,6 @@ impl Resource<Config> for EtcdRbac {
                 planned.reports.announce(&change.prior.reports, steps.clone());
                 planned.reports.status = READY.into();
             }
-            let mut diagnostics = problems;
             if !change.is_creation() && planned.reports.change_plan.is_unknown() {
                 planner::lifecycle::assessment::list_steps(&what, &steps, &mut diagnostics);
             }
@@ -168,9 +167,9 @@ impl Resource<Config> for EtcdRbac {
         })
     }
 
-    fn plan_delete(&self, current: Current<Config>) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current<Config>) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             if current.state.enabled.known() != Some(&false) {
                 diagnostics
                     .warning(
@@ -188,7 +187,7 @@ impl Resource<Config> for EtcdRbac {
     fn delete(&self, _current: Current<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
             // Without a state, the resource is removed.
-            Outcome::absent(Problems::new())
+            Outcome::absent(Diagnostics::new())
         })
     }
 
@@ -202,7 +201,7 @@ impl EtcdRbac {
     async fn observe(&self, values: &Config) -> Result<Observed, String> {
         let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
         let members = members.map(Members::hurried).map_err(|diagnostics| {
-            let details = diagnostics.iter().map(Problem::detail);
+            let details = diagnostics.iter().map(Diagnostic::detail);
             details.collect::<Vec<_>>().join(" ")
         })?;
         let limit = values.timeouts.limit(Operation::Read);
@@ -233,11 +232,11 @@ impl EtcdRbac {
         change: &Change<Config>,
         baseline: &Baseline,
         desired: &Desired,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) {
         let (values, announced) = (&change.config, baseline.steps(desired));
         let is_known = values.cluster.is_wholly_known() && values.nodes.is_wholly_known();
-        problems.extend(values.missing_passwords(&announced, baseline.is_restored).warning());
+        diagnostics.extend(values.missing_passwords(&announced, baseline.is_restored).warning());
         let mut observed = None;
         // Core plans an update before a destroy, which may roll a migration back, so drift alone
         // fails only the apply.
@@ -254,20 +253,20 @@ impl EtcdRbac {
             && !ready(&self.0.get())
                 .is_ok_and(|context| is_cutover_planned(&context, &values.cluster.or_default()))
         {
-            check_cluster_version(&what, &steps, &observed.cluster_version, problems);
+            check_cluster_version(&what, &steps, &observed.cluster_version, diagnostics);
         }
         if !baseline.is_restored {
-            check_announced(&what, &steps, &announced, baseline.is_creation, problems);
+            check_announced(&what, &steps, &announced, baseline.is_creation, diagnostics);
         } else if baseline.is_creation {
-            problems.warning(
+            diagnostics.warning(
                 Path::NONE,
                 format!("{what}: the restored rules will be replaced"),
                 "Users, roles and permissions that are in the backup but not in this \
                  configuration are removed.",
             );
         }
-        if !problems.has_errors() && !self.has_no_clients(values) {
-            warn(&what, rules, &desired.rules, &steps, problems);
+        if !diagnostics.has_errors() && !self.has_no_clients(values) {
+            warn(&what, rules, &desired.rules, &steps, diagnostics);
         }
     }
 
@@ -275,24 +274,24 @@ impl EtcdRbac {
         &self,
         change: &Change<Config>,
         operation: Operation,
-    ) -> Result<Outcome<Config>, Problems> {
-        let mut problems = Problems::default();
-        let desired = Desired::read(&change.config, &mut problems);
-        change.config.check_passwords(&mut problems);
-        let Some(desired) = desired.filter(|_| !problems.has_errors()) else {
-            problems.error(
+    ) -> Result<Outcome<Config>, Diagnostics> {
+        let mut diagnostics = Diagnostics::default();
+        let desired = Desired::read(&change.config, &mut diagnostics);
+        change.config.check_passwords(&mut diagnostics);
+        let Some(desired) = desired.filter(|_| !diagnostics.has_errors()) else {
+            diagnostics.error(
                 Path::NONE,
                 "Invalid users or roles",
                 "The configuration is invalid or incomplete. Nothing was changed.",
             );
-            return Err(problems);
+            return Err(diagnostics);
         };
         let baseline = self.baseline(change);
         change
             .config
             .missing_passwords(&baseline.steps(&desired), baseline.is_restored)
             .require()?;
-        let (mut private, mut warnings) = (change.private.clone(), Problems::new());
+        let (mut private, mut warnings) = (change.private.clone(), Diagnostics::new());
         if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
             let run = Run {
                 members: Members::of(&ready(&self.0.get())?, &change.planned)?,
@@ -308,7 +307,7 @@ impl EtcdRbac {
     }
 
     /// Finds the cluster as its own import would, and reads its rules.
-    async fn find(&self, target: Import) -> Result<Outcome<Config>, Problems> {
+    async fn find(&self, target: Import) -> Result<Outcome<Config>, Diagnostics> {
         let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0)).import(target).await;
         let (mut cluster, mut diagnostics) = (found.state.unwrap_or_default(), found.diagnostics);
         if diagnostics.has_errors() {
@@ -331,10 +330,10 @@ impl EtcdRbac {
         let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
             let hint = "If authentication is enabled, first apply admin_user = \"root\" in the \
                         etcd_cluster.";
-            Problem::error(format!("Cannot import {}", state.what()), why).with_hint(hint)
+            Diagnostic::error(format!("Cannot import {}", state.what()), why).with_hint(hint)
         })?;
         state.describe(&rules);
         report(&mut state.reports, &[], READY);
-        Ok(Outcome::new(state, store(&rules), Problems::new()))
+        Ok(Outcome::new(state, store(&rules), Diagnostics::new()))
     }
 }

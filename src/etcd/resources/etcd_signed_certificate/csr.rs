@@ -1,7 +1,7 @@
 //! Validates the user's certificate signing request.
 
 use formats::pki::pem;
-use model::Problem;
+use model::Diagnostic;
 use planner::{etcd_signed_certificate::Config, text::normalize_pem};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};
 
@@ -9,9 +9,9 @@ use x509_parser::{certification_request::X509CertificationRequest, prelude::From
 const MIN_MODULUS_BYTES: usize = 257;
 
 /// The request in `text`, as PEM without anything else.
-pub(super) fn read(text: &str) -> Result<String, Problem> {
+pub(super) fn read(text: &str) -> Result<String, Diagnostic> {
     parse(text).map_err(|detail| {
-        Problem::error("Invalid certificate signing request", detail).at(Config::CSR)
+        Diagnostic::error("Invalid certificate signing request", detail).at(Config::CSR)
     })
 }
 

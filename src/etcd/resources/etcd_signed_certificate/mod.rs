@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use host::proto::SignRequest;
-use model::{Model as _, Problem, Problems, Schema};
+use model::{Diagnostic, Diagnostics, Model as _, Schema};
 use planner::{
     etcd_signed_certificate::{Config, Issued, READY, Schedule},
     name::Name,
@@ -33,15 +33,15 @@ struct Order {
 }
 
 /// Reads a configuration, which must be known.
-fn order(config: &Config) -> Result<Order, Problems> {
-    let (handle, mut found) = (&config.cluster, Problems::new());
+fn order(config: &Config) -> Result<Order, Diagnostics> {
+    let (handle, mut found) = (&config.cluster, Diagnostics::new());
     let cluster = cluster_handle::identify(handle, &mut found);
     let read = cluster
         .and_then(|cluster| Some((cluster, cluster_handle::read_issuer(handle, &mut found)?)));
     let (cluster, ca) = read.ok_or(found)?;
-    let mut problems = Problems::default();
-    let desired = config.read(&cluster.name, &ca.issuer, &mut problems);
-    let desired = desired.ok_or(problems)?;
+    let mut diagnostics = Diagnostics::default();
+    let desired = config.read(&cluster.name, &ca.issuer, &mut diagnostics);
+    let desired = desired.ok_or(diagnostics)?;
     let request = SignRequest {
         ca_directory: ca.issuer.directory.clone(),
         csr_pem: csr::read(&config.csr.or_default())?,
@@ -56,14 +56,14 @@ fn order(config: &Config) -> Result<Order, Problems> {
 }
 
 impl EtcdSignedCertificate {
-    async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Problems> {
+    async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Diagnostics> {
         let Order { cluster, ca, mut request } = order(&state)?;
         let id = state.id.cloned().unwrap_or_else(new_id);
         request.serial = planner::revocation::serial(&id).unwrap_or_default();
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot sign a client certificate for cluster {cluster}");
 
-            Problem::error(summary, diagnostics::sentence(why))
+            Diagnostic::error(summary, diagnostics::sentence(why))
                 .with_hint(diagnostics::sentence(hint))
                 .at(Config::CLUSTER)
         };
@@ -96,7 +96,7 @@ impl EtcdSignedCertificate {
             renew_at: schedule.renew_at.into(),
             status: READY.into(),
         };
-        Ok(Outcome::new(state, Vec::new(), Problems::new()))
+        Ok(Outcome::new(state, Vec::new(), Diagnostics::new()))
     }
 }
 
@@ -109,14 +109,14 @@ impl Resource<Config> for EtcdSignedCertificate {
         Config::schema()
     }
 
-    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut problems = Problems::default();
-            config.check(&mut problems);
+            let mut diagnostics = Diagnostics::default();
+            config.check(&mut diagnostics);
             if let Some(Err(error)) = config.csr.as_deref().map(csr::read) {
-                problems.push(error);
+                diagnostics.push(error);
             }
-            problems
+            diagnostics
         })
     }
 
@@ -129,7 +129,7 @@ impl Resource<Config> for EtcdSignedCertificate {
                 expires_at: issued.expires_at.or_default(),
             };
             issued.status = schedule.status(now_ms()).into();
-            Outcome::unchanged(current, Problems::new())
+            Outcome::unchanged(current, Diagnostics::new())
         })
     }
 
@@ -164,14 +164,14 @@ impl Resource<Config> for EtcdSignedCertificate {
     fn update(&self, change: Change<Config>) -> BoxFuture<'_, Outcome<Config>> {
         Box::pin(async move {
             if change.planned.to_value().is_wholly_known() {
-                return Outcome::new(change.planned, Vec::new(), Problems::new());
+                return Outcome::new(change.planned, Vec::new(), Diagnostics::new());
             }
             let result = self.issue(change.planned).await;
             result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
         })
     }
 
-    fn plan_delete(&self, current: Current<Config>) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current<Config>) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(async move {
             let state = current.state;
             (current.private, revocation::announce(&state.revoke_on_destroy, &state.cluster))

@@ -11,7 +11,7 @@ use host::{
     Node, NodeError, Patience, Pool, SshTarget,
     proto::{ObserveRequest, ObserveResponse},
 };
-use model::Problem;
+use model::Diagnostic;
 use planner::{
     config::node::NodeConfig,
     etcd_status::{Kind, Symptom},
@@ -24,7 +24,7 @@ use crate::context::Context;
 const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Resolves the SSH settings of a node.
-type Route = dyn Fn(&NodeConfig) -> Result<SshTarget, Problem> + Send + Sync;
+type Route = dyn Fn(&NodeConfig) -> Result<SshTarget, Diagnostic> + Send + Sync;
 
 /// The response of a host, or the reason why it is unreachable.
 pub(super) type HostResult = Result<ObserveResponse, Unobserved>;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, List, Map, Model, Problems, Schema};
+use model::{Attr, Diagnostics, List, Map, Model, Schema};
 use planner::{
     config::node::NodeConfig,
     etcd_status::{Cluster, Symptom, Timestamp},
@@ -143,7 +143,7 @@ impl DataSource<Config> for EtcdStatus {
         Config::schema()
     }
 
-    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Problems)> {
+    fn read(&self, config: Config) -> BoxFuture<'_, (Option<Config>, Diagnostics)> {
         Box::pin(async move {
             let context = match ready(&self.0.get()) {
                 Ok(context) => context,
@@ -171,7 +171,7 @@ impl DataSource<Config> for EtcdStatus {
                 html: html::page(&fleet).into(),
                 ..config
             };
-            (Some(state), Problems::new())
+            (Some(state), Diagnostics::new())
         })
     }
 }

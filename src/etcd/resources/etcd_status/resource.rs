@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use host::proto::ObserveRequest;
-use model::{Model as _, Problems, Value};
+use model::{Diagnostics, Model as _, Value};
 use planner::{
     config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_rbac, etcd_step_ca,
@@ -70,7 +70,7 @@ fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Opt
     // The provider block's checksums are not in the state, so binaries are not compared with them
     // here.
     let config = K::Config::of(values);
-    let read = K::read(&config, &Archives::default(), &mut Problems::new());
+    let read = K::read(&config, &Archives::default(), &mut Diagnostics::new());
     let desired = read.desired?;
     let login = ExpectedLogin::of::<K>(&config, &desired);
     Some(Resource { desired: wrap(Box::new(desired)), nodes: read.nodes.entries, login })

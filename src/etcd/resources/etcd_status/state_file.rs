@@ -1,6 +1,6 @@
 //! Reads this provider's resources from a state file.
 
-use model::{Model as _, Problems, json};
+use model::{Diagnostics, Model as _, json};
 use planner::etcd_rbac;
 use serde::Deserialize;
 
@@ -89,7 +89,7 @@ fn users(attributes: &serde_json::Value) -> Option<(String, etcd_rbac::Desired)>
     let config = etcd_rbac::Config::of(&values);
     Some((
         config.cluster_id().or_default(),
-        etcd_rbac::Desired::read(&config, &mut Problems::new())?,
+        etcd_rbac::Desired::read(&config, &mut Diagnostics::new())?,
     ))
 }
 

@@ -1,6 +1,6 @@
 //! Checks at plan time that the release archives of a CA can be obtained.
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{etcd_step_ca::Desired, release::version};
 use runtime::diagnostics;
 
@@ -12,7 +12,7 @@ use crate::{
 
 /// Reports the archives that are missing for the architectures of these hosts. Other failures may
 /// be transient, and the apply retries them.
-pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Problems) {
+pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Diagnostics) {
     let downloads = &target.hosts.context().downloads;
     for architecture in architectures(hosts) {
         for (project, version) in
@@ -24,7 +24,7 @@ pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: 
                 downloads.offers(&release, checksum.as_ref()).await
             {
                 diagnostics.push(
-                    Problem::error(
+                    Diagnostic::error(
                         format!("The archive {} is not available", release.file_name()),
                         format!(
                             "{} Nothing was changed.",

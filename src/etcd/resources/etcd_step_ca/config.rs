@@ -1,6 +1,6 @@
 //! Converts a configuration or a state to the planner's types.
 
-use model::{Model as _, Problems};
+use model::{Diagnostics, Model as _};
 use planner::{
     config::common::{Common, record},
     etcd_step_ca::{Config, Desired},
@@ -14,7 +14,7 @@ use crate::{on_hosts::Read, x509::ca_certificate};
 pub(super) fn read(
     config: &Config,
     archives: &Archives,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Read<Desired> {
     let nodes = &config.common.nodes;
     let bad_nodes = nodes.check();
@@ -22,15 +22,15 @@ pub(super) fn read(
     diagnostics.extend(bad_nodes);
     let mut unknown = config.unknown_inputs();
     unknown.retain(|name| *name != Common::NODES || !has_bad_nodes);
-    let (mut desired, mut problems) = (None, Problems::new());
+    let (mut desired, mut found) = (None, Diagnostics::new());
     if unknown.is_empty() {
-        let certificates = origin::parse(config, &mut problems);
-        desired = Desired::read(config, &certificates, archives, &mut problems);
+        let certificates = origin::parse(config, &mut found);
+        desired = Desired::read(config, &certificates, archives, &mut found);
     }
     if has_bad_nodes {
-        problems.leave_out(&[Common::NODES, Config::ACTIVE_NODE]);
+        found.leave_out(&[Common::NODES, Config::ACTIVE_NODE]);
     }
-    diagnostics.extend(problems);
+    diagnostics.extend(found);
     let root = ca_certificate::parse(&config.root_certificate.or_default(), "");
     Read {
         unknown: config.unknown_inputs(),
@@ -60,7 +60,7 @@ mod tests {
         config.common.name = "main".into();
         config.common.nodes = [("1".to_owned(), node)].into_iter().collect();
         let parse = |port: Value| {
-            let (mut attributes, mut diagnostics) = (BTreeMap::new(), Problems::new());
+            let (mut attributes, mut diagnostics) = (BTreeMap::new(), Diagnostics::new());
             config.write(&mut attributes);
             attributes.insert(Config::PORT.to_string(), port);
             let config = Config::from_value(&Value::Map(attributes), &mut diagnostics);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use host::proto::Consumer;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::etcd_step_ca::{self as planner_ca, Desired};
 
 use super::observe;
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Rejects a plan that destroys the CA but keeps some of its consumers.
-pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Problems {
+pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
     let (consumers, _) = registered(target).await;
     let ids = consumers.iter().map(|consumer| consumer.id.clone());
     let stay = context.in_state.stay(&target.desired.id, ids.collect());
@@ -29,7 +29,7 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> P
         }
     }
     if served.is_empty() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     still_serves(&target.desired, &served).into()
 }
@@ -38,14 +38,14 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> P
 pub(super) async fn release(
     context: &Arc<Context>,
     target: &Target<Desired>,
-) -> Result<Problems, Problems> {
-    let (mut served, mut diagnostics) = (Vec::new(), Problems::new());
+) -> Result<Diagnostics, Diagnostics> {
+    let (mut served, mut diagnostics) = (Vec::new(), Diagnostics::new());
     for consumer in registered(target).await.0 {
         if has_left(context, &consumer).await {
             continue;
         }
         let removed = remove_unfinished(context, &target.hosts, &consumer).await;
-        if removed.as_ref().is_none_or(Problems::has_errors) {
+        if removed.as_ref().is_none_or(Diagnostics::has_errors) {
             served.push(consumer.name);
         }
         diagnostics.extend(removed.unwrap_or_default());
@@ -84,8 +84,8 @@ async fn registered(target: &Target<Desired>) -> (Vec<Consumer>, bool) {
     (consumers, is_complete)
 }
 
-fn still_serves(desired: &Desired, served: &[String]) -> Problem {
-    Problem::error(
+fn still_serves(desired: &Desired, served: &[String]) -> Diagnostic {
+    Diagnostic::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
         "Without the CA, their certificates cannot be renewed, and they stop working when the \
          certificates expire. Nothing was changed.",

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use host::proto::ObserveRequest;
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planner::{
     backup::RestoreConfig,
     etcd_step_ca::{Config, Desired, refuse_former_host},
@@ -46,32 +46,32 @@ impl Kind for EtcdStepCa {
     const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access \
                                           to everything that still trusts this CA.";
 
-    fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+    fn read(values: &Config, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
         config::read(values, archives, diagnostics)
     }
 
-    fn check_plan(change: &Change<Config>, planned: &Config) -> Problems {
+    fn check_plan(change: &Change<Config>, planned: &Config) -> Diagnostics {
         let restore = |values: &Config| values.restore.or_default().into();
         crate::restore::check_change(&restore(&change.prior), &restore(planned))
     }
 
-    fn check_configuration(config: &Config) -> Problems {
-        let mut problems = Problems::new();
+    fn check_configuration(config: &Config) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         issuer_handle::check_fingerprint(
             Config::RESTORE,
             &config.restore.or_default().root_fingerprint,
-            &mut problems,
+            &mut diagnostics,
         );
-        problems
+        diagnostics
             .extend_in(Config::RESTORE, RestoreConfig::from(config.restore.or_default()).check());
-        problems
+        diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Config) -> Problems {
+    fn reserve(context: &Context, planned: &Config) -> Diagnostics {
         if let Some(name) = planned.common.name.known().filter(|_| planned.generates_root()) {
             context.note_generated_root(name);
         }
-        Problems::new()
+        Diagnostics::new()
     }
 
     /// The fingerprint is unknown until the root exists.
@@ -123,7 +123,7 @@ impl Kind for EtcdStepCa {
         view: &'a mut View<Desired>,
         config: &'a Config,
         _planned: &'a mut Config,
-        diagnostics: &'a mut Problems,
+        diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             authorities::note(target.hosts.context(), &view.desired);
@@ -167,9 +167,9 @@ impl Kind for EtcdStepCa {
         )
     }
 
-    fn check_removal(state: &Config) -> Problems {
+    fn check_removal(state: &Config) -> Diagnostics {
         let Some(unit) = state.take_over_unit.cloned() else {
-            return Problems::new();
+            return Diagnostics::new();
         };
         let detail = format!(
             "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its \
@@ -179,7 +179,7 @@ impl Kind for EtcdStepCa {
             "To return to that CA, run `systemctl enable --now {unit}` on its former active host \
              after the destroy."
         );
-        Problem::warning("Destroying the CA does not restart the one that it took over", detail)
+        Diagnostic::warning("Destroying the CA does not restart the one that it took over", detail)
             .with_hint(hint)
             .into()
     }
@@ -187,14 +187,14 @@ impl Kind for EtcdStepCa {
     fn plan_removal<'a>(
         context: &'a Arc<Context>,
         target: &'a Target<Desired>,
-    ) -> BoxFuture<'a, Problems> {
+    ) -> BoxFuture<'a, Diagnostics> {
         Box::pin(consumers::check(context, target))
     }
 
     fn remove<'a>(
         target: &'a Target<Desired>,
         state: &'a Config,
-    ) -> BoxFuture<'a, Result<Problems, Problems>> {
+    ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
         Box::pin(async move {
             let warnings = consumers::release(target.hosts.context(), target).await?;
             remove_from_hosts::<Self>(target, state, warnings).await

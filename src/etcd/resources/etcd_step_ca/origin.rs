@@ -1,7 +1,7 @@
 //! The attributes that put a CA under a parent CA or import an existing one.
 
 use host::proto::CaImport;
-use model::{Attr, AttributeName, Problems};
+use model::{Attr, AttributeName, Diagnostics};
 use planner::{
     etcd_step_ca::{Certificates, Config, Desired, Import, View, check_period, check_usable},
     text::normalize_pem,
@@ -10,7 +10,7 @@ use planner::{
 use crate::x509::ca_certificate;
 
 /// Parses the certificates, which must be known.
-pub(super) fn parse(config: &Config, problems: &mut Problems) -> Certificates {
+pub(super) fn parse(config: &Config, diagnostics: &mut Diagnostics) -> Certificates {
     let issuers =
         [&config.signed_chain, &config.parent_root].map(|pem| normalize_pem(&pem.or_default()));
     let mut parse = |name: AttributeName, pem: &Attr<String>| {
@@ -22,7 +22,7 @@ pub(super) fn parse(config: &Config, problems: &mut Problems) -> Certificates {
                 _ => "PEM-encoded certificates",
             };
             let detail = format!("{name} must contain {expected}, and no private key.");
-            problems.error(name, "Invalid certificate", detail);
+            diagnostics.error(name, "Invalid certificate", detail);
         }
         found
     };
@@ -37,14 +37,14 @@ pub(super) fn parse(config: &Config, problems: &mut Problems) -> Certificates {
 
 /// Checks the parts of an import that the planner cannot read: the write-only key, and the content
 /// of the certificate's file.
-pub(super) fn check_import(view: &View, config: &Config) -> Problems {
-    let mut problems = Problems::default();
+pub(super) fn check_import(view: &View, config: &Config) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let key = &config.import_key;
     match &view.desired.origin.import {
         Some(Import::Inline(certificate)) => {
             let public_key = key.as_deref().and_then(ca_certificate::public_key);
             if !key.is_unknown() && public_key.as_ref() != Some(&certificate.public_key) {
-                problems.error(
+                diagnostics.error(
                     Config::IMPORT_KEY,
                     "import_key is not the key of import_certificate",
                     "Set it to the certificate's unencrypted private key in PEM: RSA with at \
@@ -53,7 +53,7 @@ pub(super) fn check_import(view: &View, config: &Config) -> Problems {
             }
         }
         _ if key.as_deref().is_some() => {
-            problems.error(
+            diagnostics.error(
                 Config::IMPORT_KEY,
                 "import_key requires import_certificate",
                 "Set import_certificate to the key's certificate, or remove import_key.",
@@ -66,18 +66,18 @@ pub(super) fn check_import(view: &View, config: &Config) -> Problems {
                 Some((ca_certificate::parse(content, "")?.remove(0), host.now_ms))
             });
             if let Some((found, now_ms)) = found {
-                check_usable(Config::IMPORT_CERTIFICATE_FILE, &found, &mut problems);
+                check_usable(Config::IMPORT_CERTIFICATE_FILE, &found, &mut diagnostics);
                 found.check_names(
                     Config::IMPORT_CERTIFICATE_FILE,
                     &view.desired.dns_names(),
-                    &mut problems,
+                    &mut diagnostics,
                 );
-                check_period(Config::IMPORT_CERTIFICATE_FILE, &found, now_ms, &mut problems);
+                check_period(Config::IMPORT_CERTIFICATE_FILE, &found, now_ms, &mut diagnostics);
             }
         }
         None => {}
     }
-    problems
+    diagnostics
 }
 
 /// What the helper is to import. `None` once the CA exists, so that the key is sent only once.

@@ -1,6 +1,6 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::{
     backup::{CaRestore, Lineage},
     etcd_backup_schedule::ca_subject,
@@ -49,10 +49,10 @@ async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
 }
 
 /// Reports the backup that an apply would restore, or why it cannot.
-pub(super) async fn announce(view: &View, config: &Config) -> Problems {
+pub(super) async fn announce(view: &View, config: &Config) -> Diagnostics {
     let desired = &view.desired;
     if backup_to_restore(desired, &view.observed).is_none() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     match find(desired, config).await {
         Ok(backup) => {
@@ -63,10 +63,10 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
                 "No reachable node has its keys.{} Certificates under its root remain valid.",
                 taken.unwrap_or_default()
             );
-            let mut problems = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             let summary = format!("CA {} will be restored from {}", desired.name, backup.name);
             let warning =
-                problems.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
+                diagnostics.warning(Config::RESTORE.member(CaRestore::FROM), summary, detail);
             if desired.expected_root().is_none() {
                 warning.hint(
                     "Nothing verifies that root, so any writer of the bucket could have \
@@ -74,9 +74,9 @@ pub(super) async fn announce(view: &View, config: &Config) -> Problems {
                      fingerprint` prints for a client's copy of the root.",
                 );
             }
-            problems
+            diagnostics
         }
-        Err(error) => error.problem(false).into(),
+        Err(error) => error.diagnostic(false).into(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use futures::future::join;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{
     config::{common::Common, timeouts::Operation},
     lifecycle::{
@@ -43,8 +43,8 @@ pub(super) async fn create<K: Kind>(
 pub(super) async fn recreate<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
-) -> Option<Result<Outcome<K::Config>, Problems>> {
-    let (context, ignored) = (ready(setup).ok()?, &mut Problems::new());
+) -> Option<Result<Outcome<K::Config>, Diagnostics>> {
+    let (context, ignored) = (ready(setup).ok()?, &mut Diagnostics::new());
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
@@ -62,13 +62,13 @@ pub(super) async fn recreate<K: Kind>(
             let detail = diagnostics::sentence(&error.line());
             let hint = "Power it off. If another machine has its address now, run `tofu state rm` \
                         for this resource, and apply again.";
-            return Err(Problem::error("A host that was declared lost still answers", detail)
+            return Err(Diagnostic::error("A host that was declared lost still answers", detail)
                 .with_hint(hint)
                 .into());
         }
-        let problems = refuse_survivors(&before, &Observed::of(facts));
-        if problems.has_errors() {
-            return Err(problems);
+        let diagnostics = refuse_survivors(&before, &Observed::of(facts));
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
         }
         let lost = failures.iter().filter_map(|error| Some(hosts.target(error.key()?)));
         // A new machine at the same address may still have been booting.
@@ -92,7 +92,7 @@ async fn try_create<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
     recreated: Option<K::Desired>,
-) -> Result<Outcome<K::Config>, Problems> {
+) -> Result<Outcome<K::Config>, Diagnostics> {
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, &change.planned)?;
     target.desired = recreated.unwrap_or(target.desired);
@@ -113,7 +113,7 @@ async fn try_create<K: Kind>(
 async fn admitted<K: Kind>(
     target: &Target<K::Desired>,
     change: &Change<K::Config>,
-) -> Result<View<K::Desired>, Problems> {
+) -> Result<View<K::Desired>, Diagnostics> {
     let Target { hosts, desired, .. } = target;
     let limit = change.planned.common().timeouts.limit(Operation::Read);
     let request = |key: &_| K::request(desired, key, Stage::Creation);
@@ -127,7 +127,7 @@ async fn admitted<K: Kind>(
     if let (false, Ok(Some(known))) = (change.is_creation(), Observed::load(&change.private)) {
         view.observed = view.observed.with_revoked(&known.revoked());
     }
-    let mut found = Problems::new();
+    let mut found = Diagnostics::new();
     // The state gets what the run has observed instead.
     let planned = &mut change.planned.clone();
     K::query(target, Stage::Creation, &mut view, &change.config, planned, &mut found).await;
@@ -145,7 +145,7 @@ async fn create_locked<K: Kind>(
     target: &Target<K::Desired>,
     locked: &Locked<'_>,
     change: &Change<K::Config>,
-) -> Result<Outcome<K::Config>, Problems> {
+) -> Result<Outcome<K::Config>, Diagnostics> {
     // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
@@ -182,9 +182,9 @@ async fn create_locked<K: Kind>(
     let mut ran =
         K::run(job, context.limits(change.planned.common().timeouts.limit(Operation::Create)))
             .await;
-    let mut warnings: Problems = of_steps.into_inner().unwrap_or_default();
+    let mut warnings: Diagnostics = of_steps.into_inner().unwrap_or_default();
     if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
-        let prior = &K::read(&change.prior, &context.archives, &mut Problems::new());
+        let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
         warnings.extend(K::notify(target, Event::Changed { prior }).await);
         let number = generation::age(change.prior.common(), &ran.observed).next();
         generation::record::<K>(target, desired.id(), change, &ran.observed, number).await;
@@ -232,7 +232,7 @@ async fn create_locked<K: Kind>(
 
 /// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows
 /// it before the others.
-fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Problem) -> Problem {
+fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Diagnostic) -> Diagnostic {
     let (condition, next) = if ran.has_lost_quorum {
         (
             "is incomplete and has lost quorum",
@@ -241,7 +241,7 @@ fn incomplete<D: OnHosts>(desired: &D, ran: &RunResult, failure: &Problem) -> Pr
     } else {
         ("is incomplete", "Apply again")
     };
-    Problem::warning(
+    Diagnostic::warning(
         format!("The {} {} {condition}", D::WHAT, desired.name()),
         format!(
             "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe \

@@ -1,6 +1,6 @@
 //! Removes a resource from its hosts.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -9,14 +9,14 @@ use planner::{
     },
     observation::observed::Observed,
 };
-use runtime::{diagnostics::ToProblem, setup::ready};
+use runtime::{diagnostics::ToDiagnostic, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
 use super::{Event, Kind, Target, deletion, generation, settings::Hosted as _};
 use crate::{context::Setup, remote::session};
 
 /// Checks a planned removal.
-pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Problems {
+pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Diagnostics {
     let (state, known) = (&current.state, Observed::stored(&current.private));
     let mut diagnostics = check::<K>(state);
     diagnostics.extend(generation::check::<K>(
@@ -47,7 +47,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -
 
 /// Checks that need no host. They run again at apply: Core does not plan the removal that is part
 /// of a replacement.
-fn check<K: Kind>(state: &K::Config) -> Problems {
+fn check<K: Kind>(state: &K::Config) -> Diagnostics {
     let common = state.common();
     let mut diagnostics =
         deletion::protected(&common.deletion_protection, &common.name, K::Desired::WHAT);
@@ -62,14 +62,14 @@ pub(super) async fn delete<K: Kind>(
     match try_delete::<K>(setup, &current).await {
         Ok(warnings) => Outcome::absent(warnings),
         // The next deletion resumes.
-        Err(problems) => Outcome::unchanged(current, problems),
+        Err(diagnostics) => Outcome::unchanged(current, diagnostics),
     }
 }
 
 async fn try_delete<K: Kind>(
     setup: &Setup,
     current: &Current<K::Config>,
-) -> Result<Problems, Problems> {
+) -> Result<Diagnostics, Diagnostics> {
     let state = &current.state;
     let checked = check::<K>(state);
     if checked.has_errors() {
@@ -96,8 +96,8 @@ async fn try_delete<K: Kind>(
 pub(crate) async fn remove_from_hosts<K: Kind>(
     target: &Target<K::Desired>,
     state: &K::Config,
-    mut diagnostics: Problems,
-) -> Result<Problems, Problems> {
+    mut diagnostics: Diagnostics,
+) -> Result<Diagnostics, Diagnostics> {
     let Target { hosts, desired, .. } = target;
     let limit = state.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
@@ -116,7 +116,7 @@ pub(crate) async fn remove_from_hosts<K: Kind>(
         }
         Err(error) => {
             let (what, name) = (K::Desired::WHAT, desired.name());
-            diagnostics.push(error.problem(format!("Removal of {what} {name} could not start")));
+            diagnostics.push(error.diagnostic(format!("Removal of {what} {name} could not start")));
         }
     }
     if diagnostics.has_errors() { Err(diagnostics) } else { Ok(diagnostics) }

@@ -3,12 +3,12 @@
 use formats::mutex::held;
 use futures::future::join_all;
 use host::{SshTarget, proto::RemoveRequest, rpc};
-use model::{Attr, Path, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics, Path};
 use planner::{
     config::{common::Common, shell::ssh_command, timeouts::Operation},
     lifecycle::{leave::AsOf, on_hosts::OnHosts},
 };
-use runtime::diagnostics::ToProblem;
+use runtime::diagnostics::ToDiagnostic;
 
 use crate::{clock::now_ms, context::Context, remote::hosts::Hosts};
 
@@ -18,20 +18,23 @@ pub(crate) fn is_protected(protection: &Attr<bool>) -> bool {
 }
 
 /// Returns an error if `deletion_protection` is enabled.
-pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str) -> Problems {
+pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str) -> Diagnostics {
     if !is_protected(protection) {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let name = name.or_default();
-    Problem::error(format!("The {what} {name} is protected from deletion"), "Nothing was changed.")
-        .with_hint(
-            "To destroy it, set deletion_protection = false, apply, and then destroy. If the plan \
+    Diagnostic::error(
+        format!("The {what} {name} is protected from deletion"),
+        "Nothing was changed.",
+    )
+    .with_hint(
+        "To destroy it, set deletion_protection = false, apply, and then destroy. If the plan \
              replaces it unexpectedly, remove the -replace option, or run the `untaint` command \
              on the resource. If you have renamed it, add a `moved` block from its previous \
              address to the new one.",
-        )
-        .at(Common::DELETION_PROTECTION)
-        .into()
+    )
+    .at(Common::DELETION_PROTECTION)
+    .into()
 }
 
 /// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
@@ -41,7 +44,7 @@ pub(crate) async fn remove(
     state: &Common,
     desired: &impl OnHosts,
     holds: &str,
-) -> Problems {
+) -> Diagnostics {
     let owner = &desired.owner();
     let (id, limit) =
         (state.id.as_deref().unwrap_or_default(), state.timeouts.limit(Operation::Delete));
@@ -57,7 +60,7 @@ pub(crate) async fn remove(
         let removal = hosts.call(key, "Remove", rpc!(remove, request));
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     let (mut kept, mut forgotten) = (Vec::new(), Vec::new());
     for (key, removal) in join_all(removals).await {
         let host = hosts.target(key).host.as_str();
@@ -67,7 +70,7 @@ pub(crate) async fn remove(
                 forgotten.push(hosts.target(key));
             }
             Ok(Err(error)) => {
-                let mut diagnostic = error.problem(format!("Deleting from {host} failed"));
+                let mut diagnostic = error.diagnostic(format!("Deleting from {host} failed"));
                 if error.is_unreachable() {
                     diagnostic.add_line(
                         "If the host is permanently lost, set forget_unreachable = true and \
@@ -100,7 +103,7 @@ pub(super) fn warn_forgotten(
     desired: &impl OnHosts,
     id: &str,
     hosts: &[&SshTarget],
-) -> Option<Problem> {
+) -> Option<Diagnostic> {
     let logins: Vec<_> = hosts.iter().map(|target| (&*target.host, as_root(target))).collect();
     held(&context.dead_hosts).forget(
         (&desired.owner(), id),
@@ -112,17 +115,17 @@ pub(super) fn warn_forgotten(
 
 /// One warning for the data on all hosts. Its summary names the owner, because Core shows only the
 /// first of several warnings with the same summary.
-fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Problems {
-    let mut problems = Problems::new();
+fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Diagnostics {
+    let mut diagnostics = Diagnostics::new();
     if !paths.is_empty() {
         let detail = format!(
             "It was moved aside, next to any earlier copies.{holds} Delete it when you no longer \
              need it:\n{}",
             by_host(paths)
         );
-        problems.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
+        diagnostics.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
     }
-    problems
+    diagnostics
 }
 
 /// The start of a command that runs as root on a host.
@@ -142,9 +145,10 @@ fn by_host(entries: &[(&str, String)]) -> String {
 mod tests {
     use super::*;
 
-    fn texts(problems: &Problems) -> Vec<String> {
-        let texts =
-            problems.iter().map(|problem| format!("{}: {}", problem.summary, problem.detail()));
+    fn texts(diagnostics: &Diagnostics) -> Vec<String> {
+        let texts = diagnostics
+            .iter()
+            .map(|diagnostic| format!("{}: {}", diagnostic.summary, diagnostic.detail()));
         texts.collect()
     }
 

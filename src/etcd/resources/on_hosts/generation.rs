@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, File, Item, TimerHelper, item};
-use model::{Attr, Model as _, Problems, field::Field as _, json::to_json};
+use model::{Attr, Diagnostics, Model as _, field::Field as _, json::to_json};
 use planner::{
     backup::{RESTORE, RestoreConfig},
     config::common::Common,
@@ -66,9 +66,9 @@ pub(super) fn check<K: Kind>(
     state: &K::Config,
     digests: Option<&Digests>,
     age: &StateAge,
-) -> Problems {
+) -> Diagnostics {
     if age.missed().is_none() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let (name, hosts) = (state.common().name.or_default(), identity::hosts(state.common()));
     age.check(&titled::<K::Desired>(&name), &format!("{name}@{hosts}"), digests)
@@ -78,7 +78,7 @@ pub(super) fn check<K: Kind>(
 pub(super) async fn check_removal<K: Kind>(
     target: &Target<K::Desired>,
     state: &K::Config,
-) -> Problems {
+) -> Diagnostics {
     let (facts, _) = observe_records(&target.hosts, &target.desired.owner(), OBSERVE_TIMEOUT).await;
     check::<K>(state, None, &age(state.common(), &Observed::of(facts)))
 }

@@ -1,6 +1,6 @@
 //! The identity by which Terraform Core imports and lists a resource on hosts.
 
-use model::{Attr, Model, Problems, Value};
+use model::{Attr, Diagnostics, Model, Value};
 use planner::config::common::Common;
 use tf_plugin::provider::Outcome;
 
@@ -30,7 +30,7 @@ pub(crate) fn of(state: &Common) -> Value {
 pub(crate) fn present<M: Model + AsRef<Common>>(
     state: M,
     private: Vec<u8>,
-    diagnostics: Problems,
+    diagnostics: Diagnostics,
 ) -> Outcome<M> {
     let identity = of(state.as_ref());
     Outcome { state: Some(state), private, identity, diagnostics }

@@ -4,14 +4,14 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
-use model::{Attr, AttributeName, Model, Problem, Problems, Schema, Value, json};
+use model::{Attr, AttributeName, Diagnostic, Diagnostics, Model, Schema, Value, json};
 use planner::{
     config::{common::Common, issuer_handle::IssuerNode, node::NodeConfig},
     etcd_cluster::Config,
     lifecycle::state_age::StateAge,
     observation::observed::Observed,
 };
-use runtime::{diagnostics::ToProblem, setup::ready};
+use runtime::{diagnostics::ToDiagnostic, setup::ready};
 use tf_plugin::provider::{Import, Outcome};
 
 use super::identity::{Identity, present};
@@ -59,7 +59,7 @@ pub(crate) async fn import<M: Model + AsRef<Common>>(
         find(&context, kind, &M::schema(), target).await
     };
     match found.await {
-        Ok(state) => present(M::of(&state), Vec::new(), Problems::new()),
+        Ok(state) => present(M::of(&state), Vec::new(), Diagnostics::new()),
         Err(diagnostics) => Outcome::absent(diagnostics),
     }
 }
@@ -70,9 +70,9 @@ async fn find(
     kind: &str,
     schema: &Schema,
     target: &Import,
-) -> Result<Value, Problems> {
+) -> Result<Value, Diagnostics> {
     let Some((name, list)) = split(target) else {
-        return Err(Problem::error(
+        return Err(Diagnostic::error(
             "Invalid import ID",
             "The ID has the form NAME@HOST[,HOST…]: the resource's name and the hosts that it \
              runs on, such as k8s@10.0.1.10,10.0.1.11,10.0.1.12.",
@@ -93,7 +93,7 @@ async fn find(
     let (facts, failures) = observe_hosts(&hosts, &owner, OBSERVE_TIMEOUT, request).await;
     if let Some(error) = failures.first() {
         return Err(error
-            .problem(format!("Cannot import {name}: a host could not be observed"))
+            .diagnostic(format!("Cannot import {name}: a host could not be observed"))
             .into());
     }
     let mut found: Vec<(String, String)> = facts
@@ -103,7 +103,7 @@ async fn find(
         .collect();
     found.sort();
     let Some((id, manifest)) = found.first() else {
-        return Err(Problem::error(
+        return Err(Diagnostic::error(
             format!("There is no {owner} on {}", list.join(", ")),
             "This provider has not created a resource with that name on these hosts.",
         )
@@ -114,7 +114,7 @@ async fn find(
         .into());
     };
     if let Some((other, _)) = found.iter().find(|(other, _)| other != id) {
-        return Err(Problem::error(
+        return Err(Diagnostic::error(
             format!("The hosts have different resources named {name}"),
             format!(
                 "One has the ID {id}, and another has the ID {other}. List only the hosts of the \
@@ -124,7 +124,7 @@ async fn find(
         .into());
     }
     let mut state = recorded(schema, id, manifest).ok_or_else(|| {
-        Problem::error(
+        Diagnostic::error(
             format!("Cannot import {owner}"),
             "This provider version cannot read the record on its hosts. If a newer version \
              created it, use that version.",

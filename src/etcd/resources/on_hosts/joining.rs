@@ -1,7 +1,7 @@
 //! Plan-time checks of the hosts that a change adds to a resource.
 
 use futures::future::join_all;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::{
     config::nodes::NODES,
     lifecycle::{
@@ -25,7 +25,7 @@ use crate::{
 pub(crate) async fn check_joining<K: Kind>(
     target: &Target<K::Desired>,
     view: &mut View<K::Desired>,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Facts {
     let Some(before) = &view.before else {
         return Facts::new();
@@ -48,7 +48,7 @@ pub(crate) async fn check_joining<K: Kind>(
                 facts.insert(key.clone(), Fact::Known(host));
             }
             Err(cause) => {
-                let warning = Problem::warning(
+                let warning = Diagnostic::warning(
                     format!("Host {} cannot be checked yet", target.hosts.target(key).host),
                     format!(
                         "{} This is expected if the same apply creates it.",
@@ -64,7 +64,7 @@ pub(crate) async fn check_joining<K: Kind>(
     diagnostics.extend(refuse_clones(view, &new_hosts.observed));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
     diagnostics.extend(skew);
-    let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
-    diagnostics.extend(problems);
+    let found = K::Desired::check(Stage::PlanJoin, &new_hosts);
+    diagnostics.extend(found);
     facts
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use host::Patience;
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 use planner::{
     lifecycle::{
         check::Stage,
@@ -28,9 +28,9 @@ pub(super) async fn check_leaving<K: Kind>(
     change: &Change<K::Config>,
     desired: &K::Desired,
     known: &Observed,
-) -> Problems {
+) -> Diagnostics {
     let Ok(Some(Target { hosts, desired, .. })) = &leaving::<K>(context, change, desired) else {
-        return Problems::new();
+        return Diagnostics::new();
     };
     let keys = hosts.keys().filter(|key| K::Desired::LEAVES_LAST && known.host(key).is_some());
     let observations = keys.map(|key| async move {
@@ -48,21 +48,21 @@ pub(super) async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
-) -> Problems {
-    let mut problems = try_leave::<K>(leaving::<K>(context, change, desired), change)
+) -> Diagnostics {
+    let mut diagnostics = try_leave::<K>(leaving::<K>(context, change, desired), change)
         .await
         .unwrap_or_else(|found| found);
-    for problem in problems.0.iter_mut().filter(|problem| problem.is_error()) {
+    for diagnostic in diagnostics.0.iter_mut().filter(|diagnostic| diagnostic.is_error()) {
         if K::Desired::LEAVES_LAST {
-            problem.severity = Severity::Warning;
+            diagnostic.severity = Severity::Warning;
             let owner = desired.owner();
             let command = leave::forgotten_command([(&*owner, desired.id())], AsOf(now_ms()));
-            problem.add_line(&format!(
+            diagnostic.add_line(&format!(
                 "That host is no longer needed. To remove what is left on it, run\n  sudo \
                  {command}\n{OLDER_HELPER}"
             ));
         } else {
-            problem.add_line(&format!(
+            diagnostic.add_line(&format!(
                 "The host stays in the state, because it still has the {}. Repair it and apply \
                  again. If it is beyond repair, power it off, set forget_unreachable = true, and \
                  apply. New hosts are set up, but not in the state until then. To revert instead, \
@@ -72,30 +72,30 @@ pub(super) async fn leave<K: Kind>(
             ));
         }
     }
-    problems
+    diagnostics
 }
 
 async fn try_leave<K: Kind>(
     leaving: Leaving<K::Desired>,
     change: &Change<K::Config>,
-) -> Result<Problems, Problems> {
-    let Some(target) = leaving? else { return Ok(Problems::new()) };
+) -> Result<Diagnostics, Diagnostics> {
+    let Some(target) = leaving? else { return Ok(Diagnostics::new()) };
     let mut state = change.planned.clone();
     if K::Desired::LEAVES_DEAD_HOSTS {
         state.common_mut().forget_unreachable = true.into();
     }
-    remove_from_hosts::<K>(&target, &state, Problems::new()).await
+    remove_from_hosts::<K>(&target, &state, Diagnostics::new()).await
 }
 
 /// The previous configuration on the hosts that leave, if there are any.
-type Leaving<D> = Result<Option<Target<D>>, Problems>;
+type Leaving<D> = Result<Option<Target<D>>, Diagnostics>;
 
 pub(super) fn leaving<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K::Config>,
     desired: &K::Desired,
 ) -> Leaving<K::Desired> {
-    let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
+    let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let leaving = before.desired.as_ref().map(|before| before.leaving(desired));
     let leaving = leaving.unwrap_or_default();
     let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);

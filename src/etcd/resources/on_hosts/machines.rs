@@ -1,6 +1,6 @@
 //! Observes the nodes whose new settings may lead to another machine.
 
-use model::Problems;
+use model::Diagnostics;
 use planner::{
     lifecycle::{check::Stage, identity::NodeChange, machines::Machines, on_hosts::OnHosts as _},
     observation::observed::Observed,
@@ -16,11 +16,11 @@ pub(super) async fn observe<K: Kind>(
     prior: &mut K::Config,
     known: &Observed,
     planned: &Read<K::Desired>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Machines {
     let mut machines = Machines { known: known.clone(), ..Machines::default() };
     let Ok(context) = ready(setup) else { return machines };
-    let stored = K::read(prior, &context.archives, &mut Problems::new());
+    let stored = K::read(prior, &context.archives, &mut Diagnostics::new());
     let Some((before, desired)) = stored.desired.as_ref().zip(planned.desired.as_ref()) else {
         return machines;
     };
@@ -33,18 +33,18 @@ pub(super) async fn observe<K: Kind>(
     let Ok(hosts) = Hosts::new(&context, &nodes) else { return machines };
     let desired = desired.clone().succeeding(before);
     let request = |key: &_| K::request(&desired, key, Stage::PlanChange);
-    machines.probed.hosts = probe(&hosts, &desired.owner(), request, problems).await;
+    machines.probed.hosts = probe(&hosts, &desired.owner(), request, diagnostics).await;
     K::complete_probed(&hosts, &desired, &mut machines.probed).await;
 
     let twice = changes.iter().filter(|change| change.is_found_twice(known, &machines.probed));
     let twice = twice.map(|change| (change.key.to_string(), change.was.clone())).collect();
     let mut previous = Observed::default();
     if let Ok(hosts) = Hosts::new(&context, &twice) {
-        previous.hosts = probe(&hosts, &desired.owner(), request, &mut Problems::new()).await;
+        previous.hosts = probe(&hosts, &desired.owner(), request, &mut Diagnostics::new()).await;
     }
     let nodes = &mut prior.common_mut().nodes;
     for change in changes {
-        problems.extend(machines.identify(change, &previous, before, nodes));
+        diagnostics.extend(machines.identify(change, &previous, before, nodes));
     }
     machines
 }

@@ -32,7 +32,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use host::proto::{ObserveRequest, RecordedCalls};
-use model::{Model, Problem, Problems, Schema};
+use model::{Diagnostic, Diagnostics, Model, Schema};
 use planner::{
     consent::Consent,
     lifecycle::{
@@ -91,7 +91,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn read(
         values: &Self::Config,
         archives: &Archives,
-        diagnostics: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Read<Self::Desired>;
 
     /// Plans the defaults of omitted attributes.
@@ -99,31 +99,34 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Validation beyond what [`Kind::read`] checks.
-    fn check(_values: &Self::Config, _archives: &Archives) -> Problems {
-        Problems::new()
+    fn check(_values: &Self::Config, _archives: &Archives) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Like [`Kind::check`], for what involves write-only attributes. Plans and states do not have
     /// them.
-    fn check_configuration(_config: &Self::Config) -> Problems {
-        Problems::new()
+    fn check_configuration(_config: &Self::Config) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Checks a finished plan, of which some values may be unknown, against the prior state and the
     /// configuration.
-    fn check_plan(_change: &Change<Self::Config>, _planned: &Self::Config) -> Problems {
-        Problems::new()
+    fn check_plan(_change: &Change<Self::Config>, _planned: &Self::Config) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Refuses an apply before its first change, if a step lacks a secret.
-    fn require_secrets(_config: &Self::Config, _view: &View<Self::Desired>) -> Result<(), Problem> {
+    fn require_secrets(
+        _config: &Self::Config,
+        _view: &View<Self::Desired>,
+    ) -> Result<(), Diagnostic> {
         Ok(())
     }
 
     /// Records a planned creation for the other resources of this run, even if some of its values
     /// are unknown.
-    fn reserve(_context: &Context, _planned: &Self::Config) -> Problems {
-        Problems::new()
+    fn reserve(_context: &Context, _planned: &Self::Config) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Sets the attributes that are derived from the configuration alone.
@@ -174,8 +177,10 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn query_early(
         _target: &Target<Self::Desired>,
         _stage: Stage,
-    ) -> BoxFuture<'_, (<Self::Desired as OnHosts>::Answers, Problems)> {
-        Box::pin(async move { (<Self::Desired as OnHosts>::Answers::default(), Problems::new()) })
+    ) -> BoxFuture<'_, (<Self::Desired as OnHosts>::Answers, Diagnostics)> {
+        Box::pin(
+            async move { (<Self::Desired as OnHosts>::Answers::default(), Diagnostics::new()) },
+        )
     }
 
     /// Runs this resource's additional queries before a creation or the plan of a change, and sets
@@ -186,7 +191,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         view: &'a mut View<Self::Desired>,
         config: &'a Self::Config,
         planned: &'a mut Self::Config,
-        diagnostics: &'a mut Problems,
+        diagnostics: &'a mut Diagnostics,
     ) -> BoxFuture<'a, ()>;
 
     /// Performs steps on the hosts until none is left.
@@ -203,24 +208,24 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Problems with a removal that the state alone shows.
-    fn check_removal(_state: &Self::Config) -> Problems {
-        Problems::new()
+    fn check_removal(_state: &Self::Config) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Checks a planned removal.
     fn plan_removal<'a>(
         _context: &'a Arc<Context>,
         _target: &'a Target<Self::Desired>,
-    ) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
 
     /// Removes the resource, and returns the warnings.
     fn remove<'a>(
         target: &'a Target<Self::Desired>,
         state: &'a Self::Config,
-    ) -> BoxFuture<'a, Result<Problems, Problems>> {
-        Box::pin(remove_from_hosts::<Self>(target, state, Problems::new()))
+    ) -> BoxFuture<'a, Result<Diagnostics, Diagnostics>> {
+        Box::pin(remove_from_hosts::<Self>(target, state, Diagnostics::new()))
     }
 
     /// Whether a resource that is on none of its hosts may run on others, as after a move whose
@@ -233,8 +238,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn notify<'a>(
         _target: &'a Target<Self::Desired>,
         _event: Event<'a, Self>,
-    ) -> BoxFuture<'a, Problems> {
-        Box::pin(async move { Problems::new() })
+    ) -> BoxFuture<'a, Diagnostics> {
+        Box::pin(async move { Diagnostics::new() })
     }
 }
 
@@ -288,7 +293,7 @@ pub(crate) struct Job<'a, K: Kind> {
     /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
     pub(crate) announced: Option<Consent>,
     /// What the steps have to tell the user, whether or not the job succeeds.
-    pub(crate) warnings: &'a Mutex<Problems>,
+    pub(crate) warnings: &'a Mutex<Diagnostics>,
     /// Whether another update follows in the same apply.
     pub(crate) is_partial: bool,
 }
@@ -379,7 +384,7 @@ fn stored<K: Kind>(
     change: &Change<K::Config>,
     desired: &K::Desired,
     ran: RunResult,
-    diagnostics: Problems,
+    diagnostics: Diagnostics,
 ) -> Outcome<K::Config> {
     let known = Observed::stored(&change.private);
     let mut observed = ran.observed.remembering(&known);
@@ -428,9 +433,9 @@ impl<K: Kind> Resource<K::Config> for HostResource<K> {
         Some(Identity::of::<identity::Identity>())
     }
 
-    fn validate<'a>(&'a self, config: &'a K::Config) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a K::Config) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
-            let mut diagnostics = Problems::new();
+            let mut diagnostics = Diagnostics::new();
             let archives = Archives::default();
             K::read(config, &archives, &mut diagnostics);
             diagnostics.extend(K::check(config, &archives));
@@ -449,7 +454,7 @@ impl<K: Kind> Resource<K::Config> for HostResource<K> {
         Box::pin(async move { plan::plan::<K>(&self.shared.get(), change).await })
     }
 
-    fn plan_delete(&self, current: Current<K::Config>) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current<K::Config>) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(async move {
             let diagnostics = delete::plan::<K>(&self.shared.get(), &current).await;
             (current.private, diagnostics)

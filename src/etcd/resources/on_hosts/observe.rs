@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use formats::mutex::held;
 use host::proto::ObserveRequest;
-use model::{Problem, Problems, Severity};
+use model::{Diagnostic, Diagnostics, Severity};
 use planner::{
     config::{
         node::{NODES, NodeConfig},
@@ -14,7 +14,7 @@ use planner::{
     name::NodeKey,
     observation::facts::Fact,
 };
-use runtime::diagnostics::{HostError, ToProblem, by_cause, sentence};
+use runtime::diagnostics::{HostError, ToDiagnostic, by_cause, sentence};
 
 use crate::{
     context::Context,
@@ -33,7 +33,7 @@ pub(crate) async fn probe(
     hosts: &Hosts,
     owner: &str,
     request: impl Fn(&NodeKey) -> ObserveRequest,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Facts {
     let (mut facts, failures) = observe_hosts(hosts, owner, PROBE_TIMEOUT, request).await;
     let mut errors = Vec::new();
@@ -44,7 +44,7 @@ pub(crate) async fn probe(
         if error.is_wrong_key() || !is_optional {
             errors.push((
                 &*target.host,
-                error.problem(format!("Cannot manage host {}", target.host)),
+                error.diagnostic(format!("Cannot manage host {}", target.host)),
             ));
             facts.remove(key);
         }
@@ -53,14 +53,16 @@ pub(crate) async fn probe(
     facts
 }
 
-fn once_per_cause(problems: Vec<(&str, Problem)>) -> Problems {
-    let merged = |(hosts, mut first): (Vec<&str>, Problem)| {
+fn once_per_cause(diagnostics: Vec<(&str, Diagnostic)>) -> Diagnostics {
+    let merged = |(hosts, mut first): (Vec<&str>, Diagnostic)| {
         if hosts.len() > 1 {
             first.cause = format!("{} The same applies to {}.", first.cause, hosts[1..].join(", "));
         }
         first
     };
-    Problems(by_cause(problems, |problem| &problem.cause).into_iter().map(merged).collect())
+    Diagnostics(
+        by_cause(diagnostics, |diagnostic| &diagnostic.cause).into_iter().map(merged).collect(),
+    )
 }
 
 /// Observes the hosts before a creation, which requires all of them.
@@ -72,24 +74,24 @@ pub(crate) async fn observe(
     owner: &str,
     limit: Duration,
     request: impl Fn(&NodeKey) -> ObserveRequest,
-) -> Result<Facts, Problems> {
+) -> Result<Facts, Diagnostics> {
     let (facts, failures) = observe_hosts(hosts, owner, limit, request).await;
     let diagnostics = unobserved(hosts, &facts, &failures);
     if diagnostics.has_errors() { Err(diagnostics) } else { Ok(facts) }
 }
 
 /// The errors of the hosts that could not be observed.
-pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Problems {
+pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
     let mut errors = Vec::new();
     for error in failures {
         let host = error.key().map_or("", |key| hosts.target(key).host.as_str());
-        errors.push((host, error.problem(format!("Cannot manage host {host}"))));
+        errors.push((host, error.diagnostic(format!("Cannot manage host {host}"))));
     }
     for (key, fact) in facts {
         let is_reported = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_reported) {
             let host = &hosts.target(key).host;
-            errors.push((host, Problem::error(format!("Cannot manage host {host}"), why)));
+            errors.push((host, Diagnostic::error(format!("Cannot manage host {host}"), why)));
         }
     }
     once_per_cause(errors)
@@ -103,9 +105,9 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
     hosts: &Hosts,
     view: &View<D>,
     failures: &[HostError],
-) -> Problems {
+) -> Diagnostics {
     let what = titled::<D>(view.desired.name().as_str());
-    let (mut diagnostics, mut warnings) = (Problems::new(), Vec::new());
+    let (mut diagnostics, mut warnings) = (Diagnostics::new(), Vec::new());
     for (key, fact) in &view.observed.hosts {
         let Fact::Unknown(why) = fact else { continue };
         let (target, error) =
@@ -121,7 +123,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
         };
         let (is_broken, is_wrong_key) =
             (error.is_broken() || error.is_read_only_key(), error.is_wrong_key());
-        let mut diagnostic = error.problem(if is_wrong_key {
+        let mut diagnostic = error.diagnostic(if is_wrong_key {
             format!("{what}: host {host} of node \"{key}\" presented an unexpected host key")
         } else if is_broken {
             format!("{what}: host {host} of node \"{key}\" cannot be managed")
@@ -145,7 +147,7 @@ pub(crate) fn warn_unobserved<D: OnHosts>(
 
 /// An error for each node that still has a `host_key` that its host did not present during the
 /// refresh.
-pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Problems) {
+pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Diagnostics) {
     let wrong_keys = held(&context.wrong_keys);
     let error = |node: &NodeConfig| {
         wrong_keys.get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?)).cloned()

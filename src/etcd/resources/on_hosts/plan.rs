@@ -4,7 +4,7 @@
 use std::{mem::take, sync::atomic::Ordering};
 
 use futures::future::join;
-use model::{Model as _, Path, Problems};
+use model::{Diagnostics, Model as _, Path};
 use planner::{
     consent::Consent,
     lifecycle::{
@@ -48,10 +48,10 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
         }
         Err(too_new) => {
             let summary = "The state is from a newer provider";
-            draft.problems.error(Path::NONE, summary, format!("{too_new}."));
+            draft.diagnostics.error(Path::NONE, summary, format!("{too_new}."));
         }
     }
-    let Draft { planned, problems: mut diagnostics, .. } = draft;
+    let Draft { planned, mut diagnostics, .. } = draft;
     let found = K::check_plan(&change, &planned);
     diagnostics.extend(if diagnostics.has_errors() { found.errors() } else { found });
     let identity = identity::of(planned.common());
@@ -64,7 +64,7 @@ struct Draft<'a, K: Kind> {
     change: &'a Change<K::Config>,
     read: Read<K::Desired>,
     planned: K::Config,
-    problems: Problems,
+    diagnostics: Diagnostics,
 }
 
 impl<'a, K: Kind> Draft<'a, K> {
@@ -74,31 +74,32 @@ impl<'a, K: Kind> Draft<'a, K> {
         let (stored, configured) = (change.prior.common(), change.config.common());
         planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
         K::complete(change, &mut planned, &archives);
-        let (mut problems, mut of_state) = (Problems::new(), Problems::new());
-        let read = K::read(&planned, &archives, &mut problems);
-        if problems.iter().any(|problem| problem.is_error_if_new) && !change.is_creation() {
+        let (mut diagnostics, mut of_state) = (Diagnostics::new(), Diagnostics::new());
+        let read = K::read(&planned, &archives, &mut diagnostics);
+        if diagnostics.iter().any(|diagnostic| diagnostic.is_error_if_new) && !change.is_creation()
+        {
             K::read(&change.prior, &archives, &mut of_state);
         }
-        let mut problems = problems.errors_since(&of_state);
-        problems.extend(K::check(&planned, &archives));
-        Self { setup, change, read, planned, problems }
+        let mut diagnostics = diagnostics.errors_since(&of_state);
+        diagnostics.extend(K::check(&planned, &archives));
+        Self { setup, change, read, planned, diagnostics }
     }
 
     async fn plan_creation(&mut self) {
         let (setup, planned) = (self.setup, &mut self.planned);
         let protected = reservation::check_replacement::<K::Desired>(setup, &self.change.private);
         if protected.has_errors() {
-            return self.problems.extend(protected);
+            return self.diagnostics.extend(protected);
         }
         planned.mark_computed_unknown();
         planned.common_mut().reports.clear_drift();
         planned.common_mut().generation = i64::from(Generation::FIRST).into();
         if let Ok(context) = ready(setup) {
-            self.problems.extend(K::reserve(&context, planned));
+            self.diagnostics.extend(K::reserve(&context, planned));
         }
         let Some(mut creation) = self.read.desired.clone().map(Creation::of) else { return };
         self.observe_creation(&mut creation.view).await;
-        let assessment = creation.assess(take(&mut self.problems));
+        let assessment = creation.assess(take(&mut self.diagnostics));
         self.copy(assessment);
     }
 
@@ -110,7 +111,7 @@ impl<'a, K: Kind> Draft<'a, K> {
         let uncertain = config.common().nodes.uncertain(&prior.common().nodes);
         let digests = generation::digests::<K>(config);
         if config.to_value().is_wholly_known() || !uncertain.is_empty() {
-            self.problems.extend(generation::check::<K>(prior, Some(&digests), &age));
+            self.diagnostics.extend(generation::check::<K>(prior, Some(&digests), &age));
         }
         let consent = self.plan_change(known).await;
         generation::plan(prior, &age, &mut self.planned);
@@ -129,25 +130,25 @@ impl<'a, K: Kind> Draft<'a, K> {
         }
         self.planned.common_mut().reports.clear_drift();
         let differs = self.planned != self.change.prior;
-        let assessment = update.assess(&course, differs, take(&mut self.problems));
+        let assessment = update.assess(&course, differs, take(&mut self.diagnostics));
         self.copy(assessment)
     }
 
     fn copy(&mut self, assessment: Assessment) -> Consent {
         assessment.report(&mut self.planned.common_mut().reports);
-        self.problems = assessment.problems;
+        self.diagnostics = assessment.diagnostics;
         assessment.consent
     }
 
     async fn observe_machines(&mut self, known: &Observed) -> Update<K::Desired> {
-        let Self { setup, change, read, planned, problems } = self;
+        let Self { setup, change, read, planned, diagnostics } = self;
         if let Ok(context) = ready(setup) {
-            refuse_wrong_keys(&context, &read.nodes, problems);
+            refuse_wrong_keys(&context, &read.nodes, diagnostics);
         }
         let mut corrected = change.prior.clone();
         Update {
-            machines: machines::observe::<K>(setup, &mut corrected, known, read, problems).await,
-            before: K::read(&corrected, &known_archives(setup), &mut Problems::new()).desired,
+            machines: machines::observe::<K>(setup, &mut corrected, known, read, diagnostics).await,
+            before: K::read(&corrected, &known_archives(setup), &mut Diagnostics::new()).desired,
             desired: read.desired.clone().ok_or_else(|| read.unknown.clone()),
             prior: change.prior.common().clone(),
             configured: change.config.common().clone(),
@@ -158,9 +159,9 @@ impl<'a, K: Kind> Draft<'a, K> {
 
     async fn observe_change(&mut self, view: &mut View<K::Desired>) {
         if let Some(target) = self.target(&view.desired) {
-            let Self { change, planned, problems, .. } = self;
-            reservation::take_ports(&target.hosts, view, problems);
-            K::query(&target, Stage::PlanChange, view, &change.config, planned, problems).await;
+            let Self { change, planned, diagnostics, .. } = self;
+            reservation::take_ports(&target.hosts, view, diagnostics);
+            K::query(&target, Stage::PlanChange, view, &change.config, planned, diagnostics).await;
         }
         if let Some(desired) = &self.read.desired {
             K::set_derived(&mut self.planned, desired);
@@ -173,21 +174,21 @@ impl<'a, K: Kind> Draft<'a, K> {
         let Some(target @ Target { hosts, desired, .. }) = &self.target(&view.desired) else {
             return;
         };
-        let (Self { change, planned, problems, .. }, owner) = (self, desired.owner());
+        let (Self { change, planned, diagnostics, .. }, owner) = (self, desired.owner());
         let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
         let timed = async {
             let started_ms = now_ms();
-            (probe(hosts, &owner, request, problems).await, started_ms..=now_ms())
+            (probe(hosts, &owner, request, diagnostics).await, started_ms..=now_ms())
         };
         let early = K::query_early(target, Stage::PlanCreation);
         let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
         resume::check_state::<K>(target, &mut facts).await;
-        reservation::take_ports(hosts, view, problems);
+        reservation::take_ports(hosts, view, diagnostics);
         // A resource that keeps its ID replaces nothing.
         if desired.id().is_empty() {
-            match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, problems) {
+            match reservation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
                 Ok(id) => view.replaced = id,
-                Err(protected) => return problems.extend(protected),
+                Err(protected) => return diagnostics.extend(protected),
             }
         }
         // As a refresh would. With create_before_destroy, the apply would otherwise resume the
@@ -198,9 +199,9 @@ impl<'a, K: Kind> Draft<'a, K> {
         view.may_hide_deposed = !hosts.context().has_refreshed.load(Ordering::Relaxed)
             && change.config.to_value().is_wholly_known();
         (view.observed, view.answers) = (Observed::of(facts), answers);
-        problems.extend(clock::warn(desired, &view.observed, &period_ms));
-        problems.extend(warnings);
-        K::query(target, Stage::PlanCreation, view, &change.config, planned, problems).await;
+        diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
+        diagnostics.extend(warnings);
+        K::query(target, Stage::PlanCreation, view, &change.config, planned, diagnostics).await;
         resume::check_configuration(view);
     }
 
@@ -208,7 +209,7 @@ impl<'a, K: Kind> Draft<'a, K> {
     fn target(&mut self, desired: &K::Desired) -> Option<Target<K::Desired>> {
         let (context, read) = (ready(self.setup).ok()?, &self.read);
         let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
-        let target = target.map_err(|found| self.problems.extend(found)).ok()?;
+        let target = target.map_err(|found| self.diagnostics.extend(found)).ok()?;
         Some(if context.has_refreshed.load(Ordering::Relaxed) { target.hurried() } else { target })
     }
 }

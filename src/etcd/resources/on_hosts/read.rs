@@ -1,7 +1,7 @@
 //! Refreshes a resource.
 
 use formats::mutex::held;
-use model::{Attr, Path, Problem, Problems, Severity};
+use model::{Attr, Diagnostic, Diagnostics, Path, Severity};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -46,15 +46,15 @@ pub(super) async fn read<K: Kind>(
     if let Some(symptom) = unknown(&hosts.unreported(), |key| &hosts.target(key).host) {
         current.state.common_mut().reports.status = format!("unknown: {}", symptom.sentence).into();
         let detail = format!("{what}: {}. Its last known state is kept.", symptom.sentence);
-        let mut problem =
-            Problem::warning("Drift and health are unknown", detail).with_hint(symptom.remedy());
+        let mut diagnostic =
+            Diagnostic::warning("Drift and health are unknown", detail).with_hint(symptom.remedy());
         // A job with the wrong user or key would otherwise pass for good.
         let failed_logins =
             failures.iter().filter(|error| matches!(error, HostError::Connect { .. }));
         if failed_logins.count() == hosts.keys().count() {
-            problem.severity = Severity::Error;
+            diagnostic.severity = Severity::Error;
         }
-        return Outcome::unchanged(current, Problems::from(problem));
+        return Outcome::unchanged(current, Diagnostics::from(diagnostic));
     }
     read_only::ExpectedLogin::of::<K>(&current.state, desired).compare(&mut facts);
     // The next apply resumes an unfinished recovery from its journal.
@@ -67,9 +67,9 @@ pub(super) async fn read<K: Kind>(
     view.is_ca_reported =
         ca.keys().any(|key| held(&context.dead_hosts).stops_signing(&ca.target(key).host));
     let mut diagnostics = warn_unobserved(hosts, &view, &failures);
-    let problems = K::Desired::check(Stage::Read, &view);
-    let is_refused = problems.has_errors();
-    diagnostics.extend(problems);
+    let found = K::Desired::check(Stage::Read, &view);
+    let is_refused = found.has_errors();
+    diagnostics.extend(found);
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 use planner::{
     host::rendered_file::RenderedFile,
     lifecycle::{on_hosts::OnHosts as _, read_only},
@@ -14,7 +14,7 @@ use planner::{
     },
 };
 use prost::Message as _;
-use runtime::{diagnostics::ToProblem as _, setup::ready};
+use runtime::{diagnostics::ToDiagnostic as _, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
@@ -99,13 +99,13 @@ pub(super) async fn record<K: Kind>(
         });
     }
     let errors = join_all(writes).await.into_iter().filter_map(Result::err);
-    let mut problems = Problems(
-        errors.map(|error| error.problem("The read-only login was not updated")).collect(),
+    let mut diagnostics = Diagnostics(
+        errors.map(|error| error.diagnostic("The read-only login was not updated")).collect(),
     );
     if change.is_creation() {
         // An error would taint the resource. The next plan has the step.
-        problems.set_severity(Severity::Warning);
+        diagnostics.set_severity(Severity::Warning);
     }
     outcome.private = observed.store();
-    outcome.diagnostics.extend(problems);
+    outcome.diagnostics.extend(diagnostics);
 }

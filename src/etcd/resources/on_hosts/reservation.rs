@@ -1,7 +1,7 @@
 //! The start of a creation on hosts: reserving its name and ports, and detecting what it replaces
 //! or resumes.
 
-use model::{Path, Problem, Problems};
+use model::{Diagnostic, Diagnostics, Path};
 use planner::{
     config::common::Common,
     lifecycle::on_hosts::{self, OnHosts, View},
@@ -9,7 +9,7 @@ use planner::{
     observation::{facts::Fact, observed::Observed},
 };
 use runtime::{
-    diagnostics::{HostError, ToProblem},
+    diagnostics::{HostError, ToDiagnostic},
     setup::ready,
 };
 
@@ -30,13 +30,13 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
 
 /// Refuses to replace a protected object. Core plans the new object with the private state of the
 /// old one, so this works even if the new one has other hosts, or values that are not known yet.
-pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Problems {
+pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Diagnostics {
     let known = Observed::stored(private);
     let mut owners = known.hosts.values().filter_map(|host| host.known()?.owner.as_ref());
     let replaced = ready(setup)
         .ok()
         .and_then(|context| owners.find_map(|owner| context.in_state.get(&owner.id)));
-    replaced.map_or_else(Problems::new, |state| {
+    replaced.map_or_else(Diagnostics::new, |state| {
         protected(&state.deletion_protection, &state.name, D::WHAT)
     })
 }
@@ -48,8 +48,8 @@ pub(crate) fn plan(
     owner: &str,
     what: &str,
     facts: &Facts,
-    diagnostics: &mut Problems,
-) -> Result<Option<String>, Problems> {
+    diagnostics: &mut Diagnostics,
+) -> Result<Option<String>, Diagnostics> {
     let context = hosts.context();
     let replaced = replaced(context, owner, what, facts, diagnostics)?;
     let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
@@ -61,12 +61,12 @@ pub(crate) fn plan(
 
 /// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: &mut Problems) {
+pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: &mut Diagnostics) {
     for (attribute, port) in view.new_ports() {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
         if !hosts.context().names.take(When::Planned, &claim, names) {
-            let error = Problem::error(
+            let error = Diagnostic::error(
                 format!("Two resources use port {port}"),
                 "Another new resource in this configuration uses the same port on the same hosts.",
             )
@@ -78,7 +78,7 @@ pub(crate) fn take_ports(hosts: &Hosts, view: &View<impl OnHosts>, diagnostics: 
 
 /// Reserves the name on the observed machines when a creation starts. Fails if another creation in
 /// this run has it.
-pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Problems> {
+pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Diagnostics> {
     let machines = facts.values().filter_map(Fact::known);
     let machines = machines.map(|host| host.machine_id.as_str());
     if context.names.take(When::Created, owner, machines) {
@@ -89,15 +89,15 @@ pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(),
 }
 
 /// The error for a creation that failed before its first step.
-pub(crate) fn start_failed<D: OnHosts>(desired: &D, error: &HostError) -> Problems {
+pub(crate) fn start_failed<D: OnHosts>(desired: &D, error: &HostError) -> Diagnostics {
     let summary = format!("Creation of {} {} could not start", D::WHAT, desired.name());
-    error.problem(summary).into()
+    error.diagnostic(summary).into()
 }
 
 /// The error for two resources with the same name on the same hosts.
-fn duplicate_name(owner: &str) -> Problem {
+fn duplicate_name(owner: &str) -> Diagnostic {
     let (kind, name) = owner.split_once('/').unwrap_or_default();
-    Problem::error(
+    Diagnostic::error(
         format!("Two {kind} resources are named {name}"),
         "Another new resource in this configuration has the same name on the same hosts. Both \
          would own the same files, and destroying one would destroy the other. Nothing was \
@@ -114,8 +114,8 @@ fn replaced(
     owner: &str,
     what: &str,
     facts: &Facts,
-    diagnostics: &mut Problems,
-) -> Result<Option<String>, Problems> {
+    diagnostics: &mut Diagnostics,
+) -> Result<Option<String>, Diagnostics> {
     let Some((id, state)) = context.in_state.on(owner, facts) else {
         return Ok(None);
     };

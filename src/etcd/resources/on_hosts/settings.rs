@@ -1,6 +1,6 @@
 //! Attributes that an update stores without touching a host.
 
-use model::{Model, Problems};
+use model::{Diagnostics, Model};
 use planner::config::common::Common;
 use tf_plugin::provider::{Change, Outcome};
 
@@ -59,7 +59,7 @@ pub(super) fn without_hosts<M: Hosted>(prior: &M, planned: &M) -> Option<M> {
 /// The result of an update. After an error, only the settings change.
 pub(super) fn updated<M: Hosted>(
     change: Change<M>,
-    result: Result<Outcome<M>, Problems>,
+    result: Result<Outcome<M>, Diagnostics>,
 ) -> Outcome<M> {
     result.unwrap_or_else(|diagnostics| {
         let state = with_settings(&change.prior, &change.planned);
@@ -105,6 +105,6 @@ mod tests {
             private: Vec::new(),
             identity: Value::Null,
         };
-        assert_eq!(updated(change, Err(Problems::new())).state, stored);
+        assert_eq!(updated(change, Err(Diagnostics::new())).state, stored);
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use host::Patience;
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 use planner::{
     config::{node::NodeConfig, nodes::Nodes},
     lifecycle::on_hosts::OnHosts,
@@ -41,7 +41,7 @@ impl<D: OnHosts> Target<D> {
         nodes: &Nodes,
         issuer: Option<&Handle>,
         desired: D,
-    ) -> Result<Self, Problems> {
+    ) -> Result<Self, Diagnostics> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
         let mut hosts = Hosts::new(context, &nodes.entries)?;
         hosts.set_patience(Patience::Brief, |_| D::FAILS_OVER && desired.nodes().len() > 1);
@@ -66,8 +66,8 @@ impl<D: OnHosts> Target<D> {
     pub(crate) fn read<K: Kind<Desired = D>>(
         context: &Arc<Context>,
         values: &K::Config,
-    ) -> Result<Self, Problems> {
-        let mut diagnostics = Problems::new();
+    ) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
         let read = K::read(values, &context.archives, &mut diagnostics);
         let desired = read.desired.ok_or_else(|| diagnostics.errors())?;
         Self::new(context, &read.nodes, read.issuer.as_ref(), desired)

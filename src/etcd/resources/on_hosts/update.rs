@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 
 use futures::future::join;
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 use planner::{
     config::timeouts::Operation,
     lifecycle::{
@@ -16,7 +16,7 @@ use planner::{
     observation::observed::{Observed, Planned},
 };
 use runtime::{
-    diagnostics::{self, ToProblem},
+    diagnostics::{self, ToDiagnostic},
     executor::Error,
     setup::ready,
 };
@@ -42,12 +42,12 @@ pub(super) async fn update<K: Kind>(
     setup: &Setup,
     mut change: Change<K::Config>,
 ) -> Outcome<K::Config> {
-    let mut collected = Problems::new();
+    let mut collected = Diagnostics::new();
     let passed = Planned::load(&change.private);
     let mut unidentified = Vec::new();
     if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
         // The plan has reported the problems.
-        let ignored = &mut Problems::new();
+        let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
             machines::observe::<K>(setup, &mut change.prior, &known, &planned, ignored).await;
@@ -90,7 +90,7 @@ pub(super) async fn update<K: Kind>(
 
 /// The planned state of each update that the planner puts before the configured one.
 async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Vec<K::Config> {
-    let read = |values| K::read(values, &known_archives(setup), &mut Problems::new()).desired;
+    let read = |values| K::read(values, &known_archives(setup), &mut Diagnostics::new()).desired;
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
@@ -122,13 +122,13 @@ async fn try_update<K: Kind>(
     setup: &Setup,
     change: &Change<K::Config>,
     unidentified: &[NodeKey],
-) -> Result<Outcome<K::Config>, Problems> {
+) -> Result<Outcome<K::Config>, Diagnostics> {
     if let Some(state) = without_hosts(&change.prior, &change.planned) {
-        return Ok(present(state, change.private.clone(), Problems::new()));
+        return Ok(present(state, change.private.clone(), Diagnostics::new()));
     }
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, &change.planned)?;
-    let prior = &K::read(&change.prior, &context.archives, &mut Problems::new());
+    let prior = &K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let before = prior.desired.clone();
     if let Some(before) = &before {
         target.desired = target.desired.succeeding(before);
@@ -154,10 +154,10 @@ async fn try_update<K: Kind>(
     if behind.has_errors() {
         return Err(behind);
     }
-    let mut problems = K::Desired::check(Stage::Change, &view);
-    refuse_unidentified(&view, unidentified, &mut problems);
-    if problems.has_errors() {
-        return Err(problems);
+    let mut found = K::Desired::check(Stage::Change, &view);
+    refuse_unidentified(&view, unidentified, &mut found);
+    if found.has_errors() {
+        return Err(found);
     }
     let is_only_helper = age.missed().is_none()
         && is_unchanged(&change.prior, &change.planned)
@@ -166,18 +166,18 @@ async fn try_update<K: Kind>(
         K::require_secrets(&change.config, &view)?;
     }
     let repaired = timer_helper::repair(&target, &mut view.observed).await;
-    let repaired = repaired.map_err(|error| error.problem("etcd-node could not be updated"));
+    let repaired = repaired.map_err(|error| error.diagnostic("etcd-node could not be updated"));
     if is_only_helper {
         repaired?;
         generation::record::<K>(&target, desired.id(), change, &view.observed, age.next()).await;
         let ran =
             RunResult { generation: Some(age.next()), ..RunResult::of(Ok(()), view.observed) };
-        return Ok(stored::<K>(change, desired, ran, Problems::new()));
+        return Ok(stored::<K>(change, desired, ran, Diagnostics::new()));
     }
     // A failed clean-up does not hold up the other hosts.
     let leaves_first = view.leaves_first();
     let mut diagnostics =
-        if leaves_first { leave::<K>(&context, change, desired).await } else { Problems::new() };
+        if leaves_first { leave::<K>(&context, change, desired).await } else { Diagnostics::new() };
     // Neither does a failed repair of the helper, which stays drift.
     if let Err(failure) = repaired {
         diagnostics.push(failure).severity = Severity::Warning;
@@ -188,7 +188,7 @@ async fn try_update<K: Kind>(
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
     let locked = session::lock(hosts, &desired.owner(), &lockable)
         .await
-        .map_err(|error| error.problem(format!("{what} could not start")))?;
+        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
 
     let (leaving, known) = (leaving::<K>(&context, change, desired), view.known.clone());
     let limits = context.limits(change.planned.common().timeouts.limit(Operation::Update));

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
-use model::{Attr, Path, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics, Path};
 use planner::{
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
@@ -28,25 +28,25 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
 /// certificate cannot become revocable, so it may have to be created before the members can
 /// restart.
-pub(crate) fn check_cluster(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Problems {
+pub(crate) fn check_cluster(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Diagnostics {
     let is_off = cluster.known().is_some_and(|cluster| cluster.certificate_revocation.is_null());
     if !is_off || !on_destroy.is_true() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let detail = "The members do not check for revoked certificates, so destroying or replacing \
                   this resource will fail.";
     let hint = "Set certificate_revocation = true on the etcd_cluster, which restarts its members \
                 one at a time.";
-    Problem::warning("revoke_on_destroy requires certificate_revocation", detail)
+    Diagnostic::warning("revoke_on_destroy requires certificate_revocation", detail)
         .with_hint(hint)
         .at(ATTRIBUTE)
         .into()
 }
 
 /// Announces the revocation in the plan that destroys a resource.
-pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Problems {
+pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Diagnostics {
     if !on_destroy.is_true() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let cluster = cluster.member(|cluster| &cluster.name).or_default();
     let detail = format!(
@@ -54,7 +54,7 @@ pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -
          issued, including copies. This cannot be undone."
     );
     let hint = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
-    Problem::warning("The certificate will be revoked", detail).with_hint(hint).into()
+    Diagnostic::warning("The certificate will be revoked", detail).with_hint(hint).into()
 }
 
 /// Revokes the certificates of a resource, if it asks for that. Returns warnings.
@@ -66,16 +66,16 @@ pub(crate) async fn revoke(
     on_destroy: &Attr<bool>,
     cluster: &Attr<ClusterHandle>,
     id: &Attr<String>,
-) -> Result<Problems, Problems> {
+) -> Result<Diagnostics, Diagnostics> {
     if !on_destroy.is_true() {
-        return Ok(Problems::new());
+        return Ok(Diagnostics::new());
     }
     let id = id.or_default();
     let serial = revocation::serial(&id).ok_or_else(|| {
         let detail = format!("The ID \"{id}\" in the state is not a serial number.");
-        Problem::error("Cannot revoke the certificate", detail)
+        Diagnostic::error("Cannot revoke the certificate", detail)
     })?;
-    let (handle, mut invalid) = (cluster, Problems::new());
+    let (handle, mut invalid) = (cluster, Diagnostics::new());
     let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
     let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
     let (hosts, cluster) = (&hosts, &cluster);
@@ -116,16 +116,16 @@ pub(crate) async fn revoke(
 }
 
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
-pub(crate) fn warn_already_revoked(on_destroy: &Attr<bool>) -> Problems {
+pub(crate) fn warn_already_revoked(on_destroy: &Attr<bool>) -> Diagnostics {
     if !on_destroy.is_true() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let detail = "The revocation preceded the failed removal, and applies on all members except \
                   those that other warnings name. The resource stays in the state, and any \
                   certificate that it reissues is rejected too.";
     let hint =
         "Repeat the destroy. If a host is permanently lost, apply forget_unreachable = true first.";
-    Problem::warning("The certificate is already revoked", detail).with_hint(hint).into()
+    Diagnostic::warning("The certificate is already revoked", detail).with_hint(hint).into()
 }
 
 async fn deliver(

@@ -7,7 +7,7 @@ pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
 
-use model::{AttributeName, Problem, Problems};
+use model::{AttributeName, Diagnostic, Diagnostics};
 use planner::{
     backup::{
         BackupName, Catalogue, Choice, Kms, Lineage, MANIFEST_FORMAT, Manifest, RestoreConfig,
@@ -33,12 +33,12 @@ const BLOCK: AttributeName = planner::backup::RESTORE;
 
 /// Checks a new or changed block. Validation would also refuse an unused block that an earlier
 /// release accepted.
-pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Problems {
-    let mut problems = Problems::default();
+pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     if let Some(s3) = planned.source.s3.known().filter(|_| planned != prior) {
-        problems.extend_in(BLOCK, bucket::check_ca_certificate(&s3.place));
+        diagnostics.extend_in(BLOCK, bucket::check_ca_certificate(&s3.place));
     }
-    problems
+    diagnostics
 }
 
 /// Why a backup cannot be used.
@@ -79,13 +79,13 @@ pub(crate) enum Error {
 
 impl Error {
     /// A warning if the backup `may_appear` before it is needed, and otherwise an error.
-    pub(crate) fn problem(&self, may_appear: bool) -> Problem {
+    pub(crate) fn diagnostic(&self, may_appear: bool) -> Diagnostic {
         let (cause, hint, (summary, attribute)) =
             (sentence(&self.to_string()), self.hint(), self.headline());
         let diagnostic = if may_appear && !self.is_permanent() {
-            Problem::warning(summary, format!("{cause} {hint}").trim())
+            Diagnostic::warning(summary, format!("{cause} {hint}").trim())
         } else {
-            Problem::error(summary, format!("{cause} Nothing was changed. {hint}").trim())
+            Diagnostic::error(summary, format!("{cause} Nothing was changed. {hint}").trim())
         };
         diagnostic.at(BLOCK.member(attribute))
     }
@@ -192,12 +192,12 @@ async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Res
         return local(block, from).await;
     }
     let s3 = block.source.s3.or_default();
-    let mut problems = Problems::new();
-    let settings = s3.place.checked(&mut problems);
-    if let Some(problem) = problems.errors().iter().next() {
+    let mut diagnostics = Diagnostics::new();
+    let settings = s3.place.checked(&mut diagnostics);
+    if let Some(diagnostic) = diagnostics.errors().iter().next() {
         return Err(Error::Config(format!(
             "the restore.s3 block is invalid: {}",
-            problem.detail()
+            diagnostic.detail()
         )));
     }
     let credentials = s3.key.credentials();

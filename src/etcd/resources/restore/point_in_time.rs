@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use model::Problems;
+use model::Diagnostics;
 use planner::backup::{
     Catalogue, Choice, RestoreConfig,
     delta::{Entry, RecoveryTarget},
@@ -25,8 +25,8 @@ fn revision(block: &RestoreConfig) -> Option<i64> {
 }
 
 /// Validates the target in the `restore` block of a configuration.
-pub(crate) fn check(block: &RestoreConfig) -> Problems {
-    let mut problems = Problems::default();
+pub(crate) fn check(block: &RestoreConfig) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let given: Vec<_> = [
         block.to_time.known().map(|_| RestoreConfig::TO_TIME),
         block.to_revision.known().map(|_| RestoreConfig::TO_REVISION),
@@ -39,33 +39,33 @@ pub(crate) fn check(block: &RestoreConfig) -> Problems {
             "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the \
              offset, as in \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
         );
-        problems.error(BLOCK.member(RestoreConfig::TO_TIME), "Invalid time", detail);
+        diagnostics.error(BLOCK.member(RestoreConfig::TO_TIME), "Invalid time", detail);
     }
     if given.contains(&RestoreConfig::TO_REVISION) && revision(block).is_none() {
         let detail = "restore.to_revision must be a whole number greater than 0.";
-        problems.error(BLOCK.member(RestoreConfig::TO_REVISION), "Invalid revision", detail);
+        diagnostics.error(BLOCK.member(RestoreConfig::TO_REVISION), "Invalid revision", detail);
     }
     let from = block.from.or_default();
     let disk = DiskSource::parse(&from);
     if let Some(Err(why)) = &disk {
-        problems.error(BLOCK.member(RestoreConfig::FROM), "Invalid source", format!("{why}."));
+        diagnostics.error(BLOCK.member(RestoreConfig::FROM), "Invalid source", format!("{why}."));
     }
     let is_pinned = disk.is_none() && RecoveryTarget::split(&from).1.is_some();
     let Some(name) = given.first().copied().or_else(|| is_pinned.then_some(RestoreConfig::FROM))
     else {
-        return problems;
+        return diagnostics;
     };
     if given.len() + usize::from(is_pinned) > 1 {
         let detail = "Set only one of to_time, to_revision and a target after @ in from.";
-        problems.error(BLOCK.member(name), "Conflicting restore targets", detail);
+        diagnostics.error(BLOCK.member(name), "Conflicting restore targets", detail);
     }
     let is_other = !from.is_empty() && from != "latest" && !is_pinned && !from.ends_with(".db.age");
     if block.source.s3.is_null() || is_other {
         let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and \
                       set from to \"latest\" or to the path of one of the schedule's snapshots.";
-        problems.error(BLOCK.member(name), "This source has no deltas", detail);
+        diagnostics.error(BLOCK.member(name), "This source has no deltas", detail);
     }
-    problems
+    diagnostics
 }
 
 /// The snapshot that `from` names, and where to stop after it. A target in `from` was chosen by the
@@ -164,8 +164,8 @@ mod tests {
     #[test]
     fn rejects_a_target_that_is_invalid_or_would_be_ignored() {
         let summaries = |block: RestoreConfig| {
-            let problems = check(&block).0.into_iter();
-            problems.map(|problem| problem.summary).collect::<Vec<_>>().join(", ")
+            let diagnostics = check(&block).0.into_iter();
+            diagnostics.map(|diagnostic| diagnostic.summary).collect::<Vec<_>>().join(", ")
         };
         let time = Some("2026-12-21T14:03:00+01:00");
         for (block, expected) in [

@@ -23,9 +23,9 @@ fn an_invalid_ca_certificate_fails_every_plan_that_changes_the_block() {
     };
     let (unused, triggered) = (cluster(Attr::Null), cluster("now".into()));
     for (prior, planned) in [(&RestoreConfig::default(), &unused), (&unused, &triggered)] {
-        let problem = &check_change(prior, planned).0[0];
-        assert!(problem.is_error());
-        assert_eq!(problem.summary, "Invalid CA certificate");
+        let diagnostic = &check_change(prior, planned).0[0];
+        assert!(diagnostic.is_error());
+        assert_eq!(diagnostic.summary, "Invalid CA certificate");
     }
     assert_eq!(check_change(&unused, &unused).0, []);
 }

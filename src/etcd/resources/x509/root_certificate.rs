@@ -1,7 +1,7 @@
 //! Extracts a CA's root certificate from untrusted text.
 
 use formats::{digest::sha256, pki::pem};
-use model::{AttributeName, List, Problem, Problems};
+use model::{AttributeName, Diagnostic, Diagnostics, List};
 use planner::pki::trusted_roots::Roots;
 
 /// The certificate with this fingerprint in `text`, as PEM. Everything else in the text is dropped,
@@ -30,13 +30,13 @@ pub(crate) fn only(text: &str) -> Option<(String, String)> {
 pub(crate) fn trusted(
     texts: &List<String>,
     name: AttributeName,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Roots {
     let roots: Option<_> = texts.elements().map(|text| only(text)).collect();
     if roots.is_none() {
         let detail = "Each element must be exactly one PEM-encoded certificate, such as \
                       etcd_step_ca.main.root_certificate.";
-        diagnostics.push(Problem::error("Invalid root certificate", detail).at(name));
+        diagnostics.push(Diagnostic::error("Invalid root certificate", detail).at(name));
     }
     Roots(roots.unwrap_or_default())
 }

@@ -13,9 +13,9 @@ fn check(change: impl Fn(&mut Config, &mut FactoryCatalog), expected: &Expect) {
     };
     let mut config = config();
     change(&mut config, &mut catalog);
-    let mut problems = Problems::default();
-    check_catalog(&config, &read(&config), &catalog, &mut problems);
-    expected.assert_eq(&lines(&problems.0));
+    let mut diagnostics = Diagnostics::default();
+    check_catalog(&config, &read(&config), &catalog, &mut diagnostics);
+    expected.assert_eq(&lines(&diagnostics.0));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use planning::fact::Fact;
 
-use super::{Finding, problem};
+use super::{Finding, diagnostic};
 use crate::{
     config::Common, desired::Desired, observed::Observed, recorded::RecordedFile, step::Step,
 };
@@ -19,7 +19,7 @@ pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut
         if !desired.includes(file) && file.is_owned && !is_kept {
             found.extend(remove(observed, file).map(Finding::step));
             found.extend(modified_file(observed, file).map(|detail| Finding {
-                warning: Some(problem(false, Common::PROXMOX, MODIFIED_FILE, detail)),
+                warning: Some(diagnostic(false, Common::PROXMOX, MODIFIED_FILE, detail)),
                 ..Finding::default()
             }));
         }

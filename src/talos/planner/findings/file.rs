@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use planning::fact::Fact;
 
-use super::{Finding, other_build, problem};
+use super::{Finding, diagnostic, other_build};
 use crate::{
     config::{Common, ProxmoxConfig},
     desired::{Desired, StorageTarget, Transfer},
@@ -308,7 +308,7 @@ fn unmanaged(
     );
     Finding {
         steps: vec![Step::AdoptFile(place.clone())],
-        warning: Some(problem(false, Common::FILE_NAME, "File already exists", detail)),
+        warning: Some(diagnostic(false, Common::FILE_NAME, "File already exists", detail)),
         ..Finding::default()
     }
 }

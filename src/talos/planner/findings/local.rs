@@ -2,7 +2,7 @@
 
 use planning::fact::Fact;
 
-use super::{Finding, other_build, problem};
+use super::{Finding, diagnostic, other_build};
 use crate::{
     config::{Common, CopyConfig},
     desired::{Desired, Source},
@@ -53,7 +53,7 @@ fn write(path: &str) -> Finding {
 
 fn warning(summary: &str, detail: String) -> Finding {
     Finding {
-        warning: Some(problem(false, Common::LOCAL_FILE, summary, detail)),
+        warning: Some(diagnostic(false, Common::LOCAL_FILE, summary, detail)),
         ..Finding::default()
     }
 }
@@ -145,7 +145,7 @@ pub(super) fn missing_source(
          artifact_repository on the source."
     );
     (is_needed && is_built && is_missing).then(|| Finding {
-        warning: Some(problem(
+        warning: Some(diagnostic(
             false,
             CopyConfig::SOURCE,
             "The source image is not on this machine",

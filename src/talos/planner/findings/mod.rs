@@ -7,7 +7,7 @@ mod image_source;
 mod local;
 mod tag;
 
-use model::{Path, Problem};
+use model::{Diagnostic, Path};
 use planning::fact::Fact;
 
 use super::{
@@ -36,9 +36,9 @@ pub(super) struct Finding {
     /// does not.
     pub(super) affects_status: bool,
     /// An error that the user must resolve.
-    pub(super) refusal: Option<Problem>,
+    pub(super) refusal: Option<Diagnostic>,
     /// A warning about the steps.
-    pub(super) warning: Option<Problem>,
+    pub(super) warning: Option<Diagnostic>,
 }
 
 impl Finding {
@@ -60,7 +60,7 @@ impl Finding {
     }
 
     fn error(place: impl Into<Path>, summary: &str, detail: String) -> Self {
-        Self { refusal: Some(problem(true, place, summary, detail)), ..Self::default() }
+        Self { refusal: Some(diagnostic(true, place, summary, detail)), ..Self::default() }
     }
 
     fn with_drift(self, drift: String) -> Self {
@@ -98,8 +98,8 @@ fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
     )
 }
 
-fn problem(is_error: bool, place: impl Into<Path>, summary: &str, detail: String) -> Problem {
-    let new = if is_error { Problem::error } else { Problem::warning };
+fn diagnostic(is_error: bool, place: impl Into<Path>, summary: &str, detail: String) -> Diagnostic {
+    let new = if is_error { Diagnostic::error } else { Diagnostic::warning };
     new(summary, detail).at(place)
 }
 

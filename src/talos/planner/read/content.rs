@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 use planning::config::endpoint::check_base;
 
 use super::one_of;
@@ -26,18 +26,18 @@ pub struct FactoryInputs {
     pub server_id: Option<String>,
 }
 
-pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Variant> {
+pub(super) fn variant(config: &Config, diagnostics: &mut Diagnostics) -> Option<Variant> {
     let version = TalosVersion::parse(&config.talos_version.or_default())
         .map_err(|error| {
-            problems.error(Config::TALOS_VERSION, "Invalid version", format!("{error}."));
+            diagnostics.error(Config::TALOS_VERSION, "Invalid version", format!("{error}."));
         })
         .ok();
     let platforms = PLATFORMS.map(|known| known.name);
     let platform = config.platform.as_deref().unwrap_or("nocloud");
-    let platform = one_of(Config::PLATFORM, platform, &platforms, problems);
+    let platform = one_of(Config::PLATFORM, platform, &platforms, diagnostics);
     let architectures = Architecture::ALL.map(Architecture::as_str);
     let architecture = config.architecture.as_deref().unwrap_or("amd64");
-    let architecture = one_of(Config::ARCHITECTURE, architecture, &architectures, problems);
+    let architecture = one_of(Config::ARCHITECTURE, architecture, &architectures, diagnostics);
     let variant = Variant {
         version: version?,
         platform: platform?.to_owned(),
@@ -48,10 +48,10 @@ pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Varian
     if let Some(fault) =
         known.unsupported_reason(&variant.version, variant.architecture, variant.secure_boot)
     {
-        problems.error(Config::PLATFORM, "Unsupported platform", fault);
+        diagnostics.error(Config::PLATFORM, "Unsupported platform", fault);
     }
     if variant.secure_boot && !variant.version.at_least(1, 5) {
-        problems.error(
+        diagnostics.error(
             Config::SECURE_BOOT,
             "Secure Boot not supported",
             "Secure Boot requires Talos 1.5 or later.",
@@ -63,14 +63,14 @@ pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Varian
 pub(super) fn factory(
     config: &Config,
     inputs: &FactoryInputs,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Source> {
     for (attribute, is_set) in [
         (Config::EXTENSION_IMAGES, !config.extension_images.to_vec().is_empty()),
         (Config::BUILDER, !config.builder.is_null()),
     ] {
         if is_set {
-            problems.error(
+            diagnostics.error(
                 attribute,
                 format!("{attribute} requires mode \"imager\""),
                 "An Image Factory runs the build itself and supports only official extensions. \
@@ -82,11 +82,11 @@ pub(super) fn factory(
         config.factory_url.as_deref().or(inputs.default_url.as_deref()).unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(text);
     if let Some(url) = &url {
-        check_base(Config::FACTORY_URL, url.as_str(), problems);
+        check_base(Config::FACTORY_URL, url.as_str(), diagnostics);
     } else {
         // The URL may contain a password.
         let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
-        problems.error(
+        diagnostics.error(
             Config::FACTORY_URL,
             "Invalid URL",
             format!(
@@ -96,15 +96,15 @@ pub(super) fn factory(
         );
     }
     let schematic = match config.schematic.known() {
-        Some(yaml) => raw_schematic(config, yaml, problems),
-        None => written_schematic(config, problems),
+        Some(yaml) => raw_schematic(config, yaml, diagnostics),
+        None => written_schematic(config, diagnostics),
     }?;
     let id =
         inputs.server_id.as_deref().and_then(SchematicId::parse).unwrap_or_else(|| schematic.id());
     Some(Source::Factory { url: url?, schematic, id })
 }
 
-fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option<Schematic> {
+fn raw_schematic(config: &Config, yaml: &str, diagnostics: &mut Diagnostics) -> Option<Schematic> {
     for (attribute, is_set) in [
         (Config::EXTENSIONS, !config.extensions.to_vec().is_empty()),
         (Config::KERNEL_ARGS, !config.kernel_args.to_vec().is_empty()),
@@ -113,7 +113,7 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
         (Config::OVERLAY, !config.overlay.is_null()),
     ] {
         if is_set {
-            problems.error(
+            diagnostics.error(
                 attribute,
                 format!("{attribute} conflicts with schematic"),
                 format!(
@@ -129,18 +129,18 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
             for fault in error.0 {
                 let end = if fault.message.ends_with('?') { "" } else { "." };
                 let detail = format!("{fault}{end}");
-                problems.error(Config::SCHEMATIC, "Invalid schematic", detail);
+                diagnostics.error(Config::SCHEMATIC, "Invalid schematic", detail);
             }
             None
         }
     }
 }
 
-fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schematic> {
+fn written_schematic(config: &Config, diagnostics: &mut Diagnostics) -> Option<Schematic> {
     let extensions = config.extensions.to_vec();
     for (index, name) in extensions.iter().enumerate() {
         if !extension::is_name(name) {
-            problems.error(
+            diagnostics.error(
                 Config::EXTENSIONS.index(index),
                 "Invalid extension name",
                 format!(
@@ -150,7 +150,7 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
             );
         }
         if extensions[..index].contains(name) {
-            problems.error(
+            diagnostics.error(
                 Config::EXTENSIONS.index(index),
                 "Duplicate extension",
                 format!(
@@ -160,14 +160,14 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
             );
         }
     }
-    kernel_args(config, problems);
-    let meta = meta(config, problems);
+    kernel_args(config, diagnostics);
+    let meta = meta(config, diagnostics);
     let overlay = config.overlay.known().map(|overlay| {
         for (member, text) in
             [(OverlayConfig::IMAGE, &overlay.image), (OverlayConfig::NAME, &overlay.name)]
         {
             if text.or_default().is_empty() {
-                problems.error(
+                diagnostics.error(
                     Config::OVERLAY.member(member),
                     "Incomplete overlay",
                     "An overlay requires both image and name.",
@@ -190,24 +190,24 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
         kernel_args: config.kernel_args.to_vec(),
         meta: meta?.into_iter().map(|(key, value)| Meta { key, value }).collect(),
         extensions,
-        bootloader: bootloader(config, problems)?,
+        bootloader: bootloader(config, diagnostics)?,
         ..Schematic::default()
     })
 }
 
-fn bootloader(config: &Config, problems: &mut Problems) -> Option<Bootloader> {
+fn bootloader(config: &Config, diagnostics: &mut Diagnostics) -> Option<Bootloader> {
     let Some(text) = config.bootloader.as_deref() else {
         return Some(Bootloader::Automatic);
     };
     let known: Vec<&str> = Bootloader::ALL[1..].iter().map(|known| known.as_str()).collect();
-    let found = one_of(Config::BOOTLOADER, text, &known, problems)?;
+    let found = one_of(Config::BOOTLOADER, text, &known, diagnostics)?;
     Bootloader::ALL.into_iter().find(|known| known.as_str() == found)
 }
 
-pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
+pub(super) fn kernel_args(config: &Config, diagnostics: &mut Diagnostics) {
     for (index, argument) in config.kernel_args.elements().enumerate() {
         if argument.is_empty() || argument.contains(char::is_whitespace) {
-            problems.error(
+            diagnostics.error(
                 Config::KERNEL_ARGS.index(index),
                 "Invalid kernel argument",
                 "A kernel argument must not be empty or contain whitespace. Use one list element \
@@ -218,7 +218,7 @@ pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
 }
 
 /// Sorts META values by numeric key, so that 9 precedes 10 in the schematic.
-pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, String)>> {
+pub(super) fn meta(config: &Config, diagnostics: &mut Diagnostics) -> Option<Vec<(u8, String)>> {
     let mut found = BTreeMap::new();
     for (key, value) in config.meta.entries() {
         match key.parse::<u8>() {
@@ -226,7 +226,7 @@ pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, 
                 found.insert(number, value.clone());
             }
             _ => {
-                problems.error(
+                diagnostics.error(
                     Config::META.key(key),
                     "Invalid META key",
                     format!("\"{key}\" is not a number from 0 to 255, such as \"10\"."),

@@ -1,7 +1,7 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
 use formats::endpoint::{Endpoint, InvalidUrl};
-use model::{AttributeName, Model, Problems};
+use model::{AttributeName, Diagnostics, Model};
 use planning::config::endpoint::check_base;
 
 use super::{
@@ -20,7 +20,7 @@ use crate::{
 impl Desired {
     /// Validates the configuration of a copy. Returns `None` if it is not known well enough, or if
     /// `problems` has errors.
-    pub fn read_copy(config: &CopyConfig, problems: &mut Problems) -> Option<Self> {
+    pub fn read_copy(config: &CopyConfig, diagnostics: &mut Diagnostics) -> Option<Self> {
         // Attributes of the source that are unknown until its apply do not affect the desired
         // state.
         let id = config.source.member(|source| &source.artifact_id);
@@ -28,14 +28,14 @@ impl Desired {
             return None;
         }
         let (source, common) = (config.source.or_default(), &config.common);
-        nulls::check_nodes(common, problems);
-        if problems.has_errors() {
+        nulls::check_nodes(common, diagnostics);
+        if diagnostics.has_errors() {
             return None;
         }
         let variant = Variant {
             version: TalosVersion::parse(&source.talos_version.or_default())
                 .map_err(|error| {
-                    problems.error(CopyConfig::SOURCE, "Invalid source", format!("{error}."))
+                    diagnostics.error(CopyConfig::SOURCE, "Invalid source", format!("{error}."))
                 })
                 .ok()?,
             platform: source.platform.or_default(),
@@ -43,39 +43,39 @@ impl Desired {
                 Handle::ARCHITECTURE,
                 &source.architecture.or_default(),
                 Architecture::parse,
-                problems,
+                diagnostics,
             )
             .unwrap_or_default(),
             secure_boot: false,
         };
         let format =
-            parse_enum(Handle::FORMAT, &source.format.or_default(), Format::parse, problems);
+            parse_enum(Handle::FORMAT, &source.format.or_default(), Format::parse, diagnostics);
         let is_none = format == Some(Format::None);
         let format = format.unwrap_or(Format::None);
         if is_none {
-            problems.error(
+            diagnostics.error(
                 CopyConfig::SOURCE,
                 "The source has no image",
                 "The source has image_format = \"none\", so there is nothing to copy.",
             );
         }
-        let name = file_name(common.file_name.as_deref(), format, problems)
-            .or_else(|| source_name(&source, format, problems));
+        let name = file_name(common.file_name.as_deref(), format, diagnostics)
+            .or_else(|| source_name(&source, format, diagnostics));
         let desired = Self {
             variant,
-            kubernetes: kubernetes(source.kubernetes_version.as_deref(), problems),
+            kubernetes: kubernetes(source.kubernetes_version.as_deref(), diagnostics),
             source: Source::Copy(source.clone()),
             format,
             file_name: name.unwrap_or_default(),
             local_file: common.local_file.cloned(),
             artifact: None,
             installer: None,
-            targets: targets(&common.proxmox, problems)?,
+            targets: targets(&common.proxmox, diagnostics)?,
             overwrite: common.overwrite.is_true(),
             keep_previous: common.keeps_previous(),
         };
-        check_destinations(&desired, problems);
-        members(&source, problems);
+        check_destinations(&desired, diagnostics);
+        members(&source, diagnostics);
         // The plan knows that the image will be in a registry before it knows the digest.
         let Handle { url, oci, path, .. } = &source;
         if url.known().is_none()
@@ -83,21 +83,21 @@ impl Desired {
             && path.known().is_none()
             && format != Format::None
         {
-            problems.error(
+            diagnostics.error(
                 CopyConfig::SOURCE,
                 "The source has no location",
                 "The source has no url, oci or path. Set artifact_repository or local_file on the \
                  talos_artifact that builds it.",
             );
         }
-        (!problems.has_errors()).then_some(desired)
+        (!diagnostics.has_errors()).then_some(desired)
     }
 }
 
 /// Validates the remaining attributes of `source`, which the user may have written by hand.
-fn members(source: &Handle, problems: &mut Problems) {
+fn members(source: &Handle, diagnostics: &mut Diagnostics) {
     let mut wrong = |member: AttributeName, given: &str, fault: &str| {
-        problems.error(
+        diagnostics.error(
             CopyConfig::SOURCE,
             "Invalid source",
             format!("source.{member} is \"{given}\". {fault}"),
@@ -127,7 +127,7 @@ fn members(source: &Handle, problems: &mut Problems) {
     if let Some(url) = source.url.known()
         && let Err(InvalidUrl::Syntax(_)) = Endpoint::parse(url)
     {
-        check_base(CopyConfig::SOURCE, url, problems);
+        check_base(CopyConfig::SOURCE, url, diagnostics);
     }
 }
 
@@ -137,11 +137,11 @@ fn parse_enum<T>(
     member: AttributeName,
     text: &str,
     parse: impl Fn(&str) -> Option<T>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<T> {
     let found = parse(text);
     if found.is_none() {
-        problems.error(
+        diagnostics.error(
             CopyConfig::SOURCE,
             "Invalid source",
             format!(
@@ -154,13 +154,13 @@ fn parse_enum<T>(
 }
 
 /// The file name that a copy inherits from its source.
-fn source_name(source: &Handle, format: Format, problems: &mut Problems) -> Option<String> {
+fn source_name(source: &Handle, format: Format, diagnostics: &mut Diagnostics) -> Option<String> {
     if format == Format::None {
         return None;
     }
     let name = source.file_name.or_default();
     if let Some(fault) = file::name_error(&name, format) {
-        problems.error(
+        diagnostics.error(
             CopyConfig::SOURCE,
             "Invalid source",
             format!("source.file_name is \"{name}\". {fault} Set file_name on the copy."),

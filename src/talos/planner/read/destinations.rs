@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{List, Problems};
+use model::{Diagnostics, List};
 use planning::config::suggestion::nearest;
 
 use crate::{
@@ -16,17 +16,17 @@ use crate::{
 pub(super) fn file_name(
     name: Option<&str>,
     format: Format,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<String> {
     let name = name?;
     if format == Format::None {
-        problems.error(
+        diagnostics.error(
             Common::FILE_NAME,
             "No image to name",
             "With image_format = \"none\" there is no image file. Remove file_name.",
         );
     } else if let Some(fault) = file::name_error(name, format) {
-        problems.error(Common::FILE_NAME, "Invalid file name", fault);
+        diagnostics.error(Common::FILE_NAME, "Invalid file name", fault);
     }
     Some(name.to_owned())
 }
@@ -35,11 +35,11 @@ pub(super) fn installer(
     config: &InstallerConfig,
     variant: &Variant,
     short: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Installer> {
     let repository = config.repository.or_default();
     if let Some(fault) = reference::repository_error(&repository) {
-        problems.error(
+        diagnostics.error(
             Config::INSTALLER.member(InstallerConfig::REPOSITORY),
             "Invalid repository",
             fault,
@@ -50,7 +50,7 @@ pub(super) fn installer(
         let near = nearest(platform, PLATFORMS.iter().map(|known| known.name))
             .map(|near| format!(" Did you mean \"{near}\"?"))
             .unwrap_or_default();
-        problems.error(
+        diagnostics.error(
             Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Invalid platform",
             format!("\"{platform}\" is not a Talos platform.{near}"),
@@ -60,7 +60,7 @@ pub(super) fn installer(
     let tag =
         config.tag.cloned().unwrap_or_else(|| reference::default_tag(variant, platform, short));
     if let Some(fault) = reference::tag_error(&tag) {
-        problems.error(Config::INSTALLER.member(InstallerConfig::TAG), "Invalid tag", fault);
+        diagnostics.error(Config::INSTALLER.member(InstallerConfig::TAG), "Invalid tag", fault);
     }
     Some(Installer {
         place: Tagged { repository, tag },
@@ -71,23 +71,23 @@ pub(super) fn installer(
 
 pub(super) fn targets(
     blocks: &List<ProxmoxConfig>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Vec<StorageTarget>> {
-    let before = problems.0.len();
+    let before = diagnostics.0.len();
     let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
     let mut targets: Vec<StorageTarget> = Vec::new();
     for (index, config) in blocks.elements().enumerate() {
         let at = |name| ProxmoxConfig::path(index, name);
         let storage = config.storage.or_default();
         if !file::is_storage(&storage) {
-            problems.error(
+            diagnostics.error(
                 at(ProxmoxConfig::STORAGE),
                 "Invalid storage",
                 format!("\"{storage}\" is not a valid storage ID, such as local."),
             );
         }
         if config.nodes.to_vec().is_empty() {
-            problems.error(
+            diagnostics.error(
                 at(ProxmoxConfig::NODES),
                 "No nodes listed",
                 "List the nodes that use the image, even for a shared storage. Each node gets an \
@@ -96,7 +96,7 @@ pub(super) fn targets(
         }
         for node in config.nodes.elements() {
             if !file::is_node(node) {
-                problems.error(
+                diagnostics.error(
                     at(ProxmoxConfig::NODES),
                     "Invalid node",
                     format!(
@@ -115,7 +115,7 @@ pub(super) fn targets(
                 } else {
                     format!("{node} is listed more than once.")
                 };
-                problems.error(at(ProxmoxConfig::NODES), "Duplicate node", detail);
+                diagnostics.error(at(ProxmoxConfig::NODES), "Duplicate node", detail);
             }
         }
         let transfer = config.transfer.as_deref().unwrap_or("upload");
@@ -123,7 +123,7 @@ pub(super) fn targets(
             "upload" => Transfer::Upload,
             "download" => Transfer::Download,
             other => {
-                problems.error(
+                diagnostics.error(
                     at(ProxmoxConfig::TRANSFER),
                     "Invalid transfer",
                     format!("\"{other}\" is not one of upload, download."),
@@ -133,12 +133,12 @@ pub(super) fn targets(
         };
         targets.push(StorageTarget { storage, nodes: config.nodes.to_vec(), transfer });
     }
-    let is_new = |problem: &model::Problem| problem.is_error();
-    (!problems.0[before..].iter().any(is_new)).then_some(targets)
+    let is_new = |diagnostic: &model::Diagnostic| diagnostic.is_error();
+    (!diagnostics.0[before..].iter().any(is_new)).then_some(targets)
 }
 
 /// Checks that the image can be delivered to every destination.
-pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
+pub(super) fn check_destinations(desired: &Desired, diagnostics: &mut Diagnostics) {
     let is_imager = matches!(desired.source, Source::Imager(_));
     for (attribute, is_set) in [
         (Common::PROXMOX, !desired.targets.is_empty()),
@@ -146,7 +146,7 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
         (Config::ARTIFACT_REPOSITORY, desired.artifact.is_some()),
     ] {
         if is_set && !desired.has_image() {
-            problems.error(
+            diagnostics.error(
                 attribute,
                 "No image to store",
                 format!("With image_format = \"none\" there is no image file. Remove {attribute}."),
@@ -154,17 +154,17 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
         }
     }
     if let Some(path) = &desired.local_file {
-        local_file(path, problems);
+        local_file(path, diagnostics);
     }
     if is_imager {
-        imager_destinations(desired, problems);
+        imager_destinations(desired, diagnostics);
     }
     for (index, target) in desired.targets.iter().enumerate() {
         if target.transfer != Transfer::Download {
             continue;
         }
         if desired.image_url().is_none() {
-            problems.error(
+            diagnostics.error(
                 ProxmoxConfig::path(index, ProxmoxConfig::TRANSFER),
                 "No URL to download from",
                 "A node can download only images from an Image Factory. Remove transfer to upload \
@@ -172,7 +172,7 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
             );
         }
         if desired.format == Format::Raw {
-            problems.error(
+            diagnostics.error(
                 ProxmoxConfig::path(index, ProxmoxConfig::TRANSFER),
                 "Nodes cannot download raw images",
                 "The factory serves raw images compressed. Set transfer = \"upload\", which \
@@ -182,16 +182,16 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
     }
 }
 
-fn local_file(path: &str, problems: &mut Problems) {
+fn local_file(path: &str, diagnostics: &mut Diagnostics) {
     let name = path.rsplit('/').next().unwrap_or_default();
     if ["", ".", ".."].contains(&name.trim()) {
-        problems.error(
+        diagnostics.error(
             Common::LOCAL_FILE,
             "Invalid path",
             format!("\"{path}\" does not end with a file name."),
         );
     } else if !path.starts_with('/') {
-        problems.warning(
+        diagnostics.warning(
             Common::LOCAL_FILE,
             "The path is relative",
             format!(
@@ -203,16 +203,16 @@ fn local_file(path: &str, problems: &mut Problems) {
     }
 }
 
-fn imager_destinations(desired: &Desired, problems: &mut Problems) {
+fn imager_destinations(desired: &Desired, diagnostics: &mut Diagnostics) {
     if desired.format == Format::Qcow2 {
-        problems.error(
+        diagnostics.error(
             Config::IMAGE_FORMAT,
             "The imager cannot build qcow2 images",
             "Set image_format to \"iso\" or \"raw\", or set mode = \"factory\".",
         );
     }
     if desired.format == Format::Raw && !desired.variant.version.at_least(1, 8) {
-        problems.error(
+        diagnostics.error(
             Config::IMAGE_FORMAT,
             "Raw images require Talos 1.8 or later in mode \"imager\"",
             "Older imagers compress raw images with xz, which Proxmox cannot use. Set \
@@ -222,7 +222,7 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     let has_destination =
         desired.artifact.is_some() || desired.local_file.is_some() || !desired.targets.is_empty();
     if desired.has_image() && !has_destination {
-        problems.error(
+        diagnostics.error(
             Config::ARTIFACT_REPOSITORY,
             "The image has no destination",
             "The build host does not keep what it builds. Set artifact_repository, local_file or \
@@ -230,7 +230,7 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
         );
     }
     if !desired.has_image() && desired.installer.is_none() {
-        problems.error(
+        diagnostics.error(
             Config::INSTALLER,
             "Nothing to build",
             "Add an installer block, or set image_format to a value other than \"none\".",

@@ -1,6 +1,6 @@
 //! Validates the attributes of mode `imager`.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::content::{kernel_args, meta};
 use crate::{
@@ -12,13 +12,13 @@ use crate::{
 pub(super) fn imager(
     config: &Config,
     variant: &Variant,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<ImagerInputs> {
-    reject_factory_settings(config, problems);
+    reject_factory_settings(config, diagnostics);
     let Some(builder) =
         config.builder.known().filter(|builder| !builder.host.or_default().is_empty())
     else {
-        problems.error(
+        diagnostics.error(
             Config::BUILDER,
             "Missing builder block",
             "The imager runs in a container on a host that the provider reaches over SSH. Add \
@@ -26,8 +26,8 @@ pub(super) fn imager(
         );
         return None;
     };
-    check_images(config, builder, problems);
-    kernel_args(config, problems);
+    check_images(config, builder, diagnostics);
+    kernel_args(config, diagnostics);
     let version = variant.version.clone();
     Some(ImagerInputs {
         platform: variant.platform.clone(),
@@ -40,14 +40,14 @@ pub(super) fn imager(
             .unwrap_or_else(|| default_base_installer(&version)),
         extension_images: config.extension_images.to_vec(),
         kernel_args: config.kernel_args.to_vec(),
-        meta: meta(config, problems)?,
-        overlay: config.overlay.known().map(|overlay| imager_overlay(overlay, problems)),
+        meta: meta(config, diagnostics)?,
+        overlay: config.overlay.known().map(|overlay| imager_overlay(overlay, diagnostics)),
         version,
     })
 }
 
 /// Rejects the attributes that only an Image Factory supports.
-fn reject_factory_settings(config: &Config, problems: &mut Problems) {
+fn reject_factory_settings(config: &Config, diagnostics: &mut Diagnostics) {
     let content = "Use kernel_args, meta, overlay and extension_images instead.";
     for (attribute, is_set, instead) in [
         (Config::SCHEMATIC, !config.schematic.is_null(), content),
@@ -70,11 +70,11 @@ fn reject_factory_settings(config: &Config, problems: &mut Problems) {
     ] {
         if is_set {
             let summary = format!("{attribute} requires mode \"factory\"");
-            problems.error(attribute, summary, instead);
+            diagnostics.error(attribute, summary, instead);
         }
     }
     if config.secure_boot.is_true() {
-        problems.error(
+        diagnostics.error(
             Config::SECURE_BOOT,
             "Secure Boot requires mode \"factory\"",
             "This resource cannot pass signing keys to the imager. Set mode = \"factory\" to have \
@@ -84,10 +84,10 @@ fn reject_factory_settings(config: &Config, problems: &mut Problems) {
 }
 
 /// Checks the syntax of every container image reference.
-fn check_images(config: &Config, builder: &BuilderConfig, problems: &mut Problems) {
+fn check_images(config: &Config, builder: &BuilderConfig, diagnostics: &mut Diagnostics) {
     let mut check = |path, image: &str, find_fault: fn(&str) -> Option<String>| {
         if let Some(fault) = find_fault(image) {
-            problems.error(path, "Invalid image", format!("\"{image}\": {fault}"));
+            diagnostics.error(path, "Invalid image", format!("\"{image}\": {fault}"));
         }
     };
     for (index, image) in config.extension_images.elements().enumerate() {
@@ -114,15 +114,15 @@ fn input_error(image: &str) -> Option<String> {
 
 /// Converts the overlay to imager flags. The imager reads a value that starts with `@` as a file
 /// name.
-fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOverlay {
+fn imager_overlay(overlay: &OverlayConfig, diagnostics: &mut Diagnostics) -> ImagerOverlay {
     let image = overlay.image.or_default();
     if let Some(fault) = input_error(&image) {
-        problems.error(Config::OVERLAY.member(OverlayConfig::IMAGE), "Invalid image", fault);
+        diagnostics.error(Config::OVERLAY.member(OverlayConfig::IMAGE), "Invalid image", fault);
     }
     let mut options = Vec::new();
     for (name, text) in overlay.options.to_map() {
         if text.starts_with('@') || name.starts_with('@') {
-            problems.error(
+            diagnostics.error(
                 Config::OVERLAY.member(OverlayConfig::OPTIONS),
                 "Invalid overlay option",
                 format!(

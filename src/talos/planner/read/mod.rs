@@ -19,49 +19,53 @@ pub use content::FactoryInputs;
 use content::{factory, variant};
 use destinations::{check_destinations, file_name, installer, targets};
 use imager::imager;
-use model::{AttributeName, Model, Problems};
+use model::{AttributeName, Diagnostics, Model};
 use planning::config::suggestion::nearest;
 
 impl Desired {
     /// Validates the configuration of an artifact. Returns `None` if it is not fully known, or if
     /// `problems` has errors.
-    pub fn read(config: &Config, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Self> {
+    pub fn read(
+        config: &Config,
+        inputs: &FactoryInputs,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<Self> {
         if !config.unknown_inputs().is_empty() {
             return None;
         }
-        nulls::check_artifact(config, problems);
-        if problems.has_errors() {
+        nulls::check_artifact(config, diagnostics);
+        if diagnostics.has_errors() {
             return None;
         }
         let common = &config.common;
-        let variant = variant(config, problems);
-        let kubernetes = kubernetes(config.kubernetes_version.as_deref(), problems);
+        let variant = variant(config, diagnostics);
+        let kubernetes = kubernetes(config.kubernetes_version.as_deref(), diagnostics);
         let mode = one_of(
             Config::MODE,
             config.mode.as_deref().unwrap_or("factory"),
             &["factory", "imager"],
-            problems,
+            diagnostics,
         );
-        let format = format(config.image_format.as_deref().unwrap_or("iso"), problems);
+        let format = format(config.image_format.as_deref().unwrap_or("iso"), diagnostics);
         let source = match (mode, &variant) {
             (Some("imager"), Some(variant)) => {
-                imager(config, variant, problems).map(Source::Imager)
+                imager(config, variant, diagnostics).map(Source::Imager)
             }
-            (Some(_), _) => factory(config, inputs, problems),
+            (Some(_), _) => factory(config, inputs, diagnostics),
             (None, _) => None,
         };
-        let targets = targets(&common.proxmox, problems);
+        let targets = targets(&common.proxmox, diagnostics);
         let (variant, format) = (variant?, format?);
         let short = source.as_ref().map(short).unwrap_or_default();
-        let file_name = file_name(common.file_name.as_deref(), format, problems)
+        let file_name = file_name(common.file_name.as_deref(), format, diagnostics)
             .unwrap_or_else(|| variant.file_name(&short, format));
         let installer = match config.installer.known() {
             None => None,
-            Some(config) => Some(installer(config, &variant, &short, problems)?),
+            Some(config) => Some(installer(config, &variant, &short, diagnostics)?),
         };
         let artifact = config.artifact_repository.as_deref().and_then(|repository| {
             if let Some(fault) = reference::repository_error(repository) {
-                problems.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
+                diagnostics.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
             }
             let id = source.as_ref()?.id();
             Some(Tagged {
@@ -82,9 +86,9 @@ impl Desired {
             overwrite: common.overwrite.is_true(),
             keep_previous: common.keeps_previous(),
         };
-        check_destinations(&desired, problems);
-        warnings::config(config, &desired, problems);
-        (!problems.has_errors()).then_some(desired)
+        check_destinations(&desired, diagnostics);
+        warnings::config(config, &desired, diagnostics);
+        (!diagnostics.has_errors()).then_some(desired)
     }
 }
 
@@ -93,14 +97,14 @@ fn one_of<'a>(
     attribute: AttributeName,
     text: &str,
     known: &[&'a str],
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<&'a str> {
     let found = known.iter().copied().find(|known| *known == text);
     if found.is_none() {
         let near = nearest(text, known.iter().copied())
             .map(|near| format!(" Did you mean \"{near}\"?"))
             .unwrap_or_default();
-        problems.error(
+        diagnostics.error(
             attribute,
             format!("Invalid {attribute}"),
             format!("\"{text}\" is not one of {}.{near}", known.join(", ")),
@@ -109,17 +113,17 @@ fn one_of<'a>(
     found
 }
 
-fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesVersion> {
+fn kubernetes(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text?)
         .map_err(|error| {
-            problems.error(Config::KUBERNETES_VERSION, "Invalid version", format!("{error}."));
+            diagnostics.error(Config::KUBERNETES_VERSION, "Invalid version", format!("{error}."));
         })
         .ok()
 }
 
-fn format(text: &str, problems: &mut Problems) -> Option<Format> {
+fn format(text: &str, diagnostics: &mut Diagnostics) -> Option<Format> {
     let words = Format::ALL.map(Format::as_str);
-    one_of(Config::IMAGE_FORMAT, text, &words, problems).and_then(Format::parse)
+    one_of(Config::IMAGE_FORMAT, text, &words, diagnostics).and_then(Format::parse)
 }
 
 fn short(source: &Source) -> String {

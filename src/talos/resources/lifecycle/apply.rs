@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use model::{Path, Problem, Problems, field::Field};
+use model::{Diagnostic, Diagnostics, Path, field::Field};
 use planning::config::timeouts::Operation;
 use runtime::{
-    diagnostics::{self, ToProblem},
+    diagnostics::{self, ToDiagnostic},
     executor, session,
     setup::ready,
 };
@@ -40,7 +40,7 @@ async fn factory_assigned_id<K: Kind>(
     context: &Context,
     values: &K,
     prior: &K,
-) -> Result<Option<String>, Problems> {
+) -> Result<Option<String>, Diagnostics> {
     let services = Some(&context.services);
     if let Some(known) = server_id(values, prior, services) {
         return Ok(Some(known));
@@ -57,11 +57,11 @@ async fn factory_assigned_id<K: Kind>(
         factory.ensure_schematic(&schematic.canonical()).await
     };
     request.await.map(Some).map_err(|error| {
-        ArtifactError::from(error).problem("The factory did not return the schematic ID").into()
+        ArtifactError::from(error).diagnostic("The factory did not return the schematic ID").into()
     })
 }
 
-async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcome<K>, Problems> {
+async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcome<K>, Diagnostics> {
     let context = ready(setup)?;
     let id = session::new_id();
     let (observed, mut diagnostics, desired, failed) =
@@ -96,14 +96,14 @@ fn set_applied<K: Kind>(values: &mut K, desired: &Desired, prior: &K) {
 
 /// The result of a run: the last observation, warnings, the desired state, and the error that
 /// stopped it.
-type RunResult = (Observed, Problems, Desired, Option<Problem>);
+type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
 
 async fn run<K: Kind>(
     context: &Arc<Context>,
     change: &Change<K>,
     (id, before): (&str, Observed),
     operation: Operation,
-) -> Result<RunResult, Problems> {
+) -> Result<RunResult, Diagnostics> {
     let server_id = factory_assigned_id(context, &change.planned, &change.prior).await?;
     let desired = target(context, &change.planned, server_id)?;
     let host = change.planned.artifact().and_then(|config| config.builder.known());
@@ -117,7 +117,7 @@ async fn run<K: Kind>(
     }
     let refusals = planner_artifact::plan(&desired, &actual).refusals;
     if !refusals.is_empty() {
-        return Err(Problems(refusals));
+        return Err(Diagnostics(refusals));
     }
     let owner = if change.is_creation() { creation_owner(&desired) } else { id.to_owned() };
     let conflict = claim_files(context, &owner, &desired, &actual).await;
@@ -148,7 +148,7 @@ pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome
     let unchanged =
         |private: Vec<u8>, diagnostics| Outcome::new(change.prior.clone(), private, diagnostics);
     if change.planned.to_value().is_wholly_known() {
-        return Outcome::new(change.planned, change.private, Problems::new());
+        return Outcome::new(change.planned, change.private, Diagnostics::new());
     }
     let ended = async {
         let context = ready(setup)?;

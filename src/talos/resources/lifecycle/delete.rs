@@ -1,6 +1,6 @@
 //! Destroy, which removes only the files that the resource wrote.
 
-use model::{Path, Problem, Problems};
+use model::{Diagnostic, Diagnostics, Path};
 use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
     diagnostics::{self, sentence},
@@ -33,9 +33,9 @@ fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
 /// Hands over files that other resources of this run use, and warns about the files that will be
 /// removed. This happens at plan time, because the delete runs in a process that may never see
 /// those resources.
-pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8>, Problems) {
+pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8>, Diagnostics) {
     if current.state.is_unapplied() {
-        let warning = Problem::warning(
+        let warning = Diagnostic::warning(
             "The imported files are kept",
             "No apply has compared them with the configured image, so the resource is only \
              removed from the state.",
@@ -43,7 +43,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
         return (current.private, warning.into());
     }
     let Ok(context) = ready(setup) else {
-        return (current.private, Problems::new());
+        return (current.private, Diagnostics::new());
     };
     let mut observed = match stored(&current.private) {
         Ok(observed) => observed,
@@ -52,7 +52,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
     let id = current.state.common().id.or_default();
     context.claims.register(&id, &mut observed.recorded);
     release_adopted(&context, &id, &observed.recorded);
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     let (mut kept, mut removed) = (Vec::new(), Vec::new());
     for file in &mut observed.recorded.files {
         if !file.is_owned {
@@ -108,12 +108,12 @@ pub(crate) async fn delete<K: Kind>(setup: &Setup, current: Current<K>) -> Outco
 async fn try_delete<K: Kind>(
     setup: &Setup,
     current: &Current<K>,
-) -> Result<(Observed, Problems), Problems> {
+) -> Result<(Observed, Diagnostics), Diagnostics> {
     let context = ready(setup)?;
     let before = stored(&current.private)?;
     let state = &current.state;
     if state.is_unapplied() {
-        return Ok((before, Problems::new()));
+        return Ok((before, Diagnostics::new()));
     }
     let server_id = server_id(state, state, Some(&context.services));
     let desired = target(&context, state, server_id)?;
@@ -127,7 +127,7 @@ async fn try_delete<K: Kind>(
         return Err(error.into());
     }
     let forgets = state.common().forget_unreachable.is_true();
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     for file in actual.recorded.files.iter().filter(|file| file.is_owned) {
         let Some(Fact::Unknown(reason)) = actual.storage(&file.storage, &file.node) else {
             continue;
@@ -141,7 +141,7 @@ async fn try_delete<K: Kind>(
             );
         } else {
             diagnostics.push(
-                Problem::error(
+                Diagnostic::error(
                     format!("Cannot remove {place}"),
                     format!("{}\nNothing was removed.", sentence(reason)),
                 )

@@ -1,6 +1,6 @@
 //! Import of image files on Proxmox storages. The state has no arguments until the first apply.
 
-use model::{Attr, Problem, Problems};
+use model::{Attr, Diagnostic, Diagnostics};
 use planning::fact::Fact;
 use runtime::{diagnostics::sentence, session, setup::ready};
 use talos_planner::{ImportedFile, Observed, Recorded};
@@ -15,21 +15,21 @@ pub(crate) async fn import<K: Kind>(setup: &Setup, target: &Import) -> Outcome<K
             let mut state = K::default();
             state.common_mut().id = session::new_id().into();
             state.common_mut().proxmox = Attr::Known(Vec::new());
-            outcome(state, &observed, Problems::new())
+            outcome(state, &observed, Diagnostics::new())
         }
         Err(diagnostics) => Outcome::absent(diagnostics),
     }
 }
 
 /// Observes the files of an import ID, and fails unless all of them exist.
-async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
+async fn find(setup: &Setup, target: &Import) -> Result<Observed, Diagnostics> {
     let context = ready(setup)?;
     let files = match target {
         Import::Id(id) => ImportedFile::parse_id(id),
         Import::Identity(_) => None,
     };
     let imported = files.ok_or_else(|| {
-        Problem::error(
+        Diagnostic::error(
             "Invalid import ID",
             "The ID has the form NODE/VOLUME_ID[,NODE/VOLUME_ID…], such as \
              pve01/local:iso/talos.iso,pve02/local:iso/talos.iso. For a shared storage, one node \
@@ -52,7 +52,9 @@ async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
                 ),
             ),
         };
-        return Err(Problem::error(format!("Cannot import {file}"), cause).with_hint(hint).into());
+        return Err(Diagnostic::error(format!("Cannot import {file}"), cause)
+            .with_hint(hint)
+            .into());
     }
     Ok(observed)
 }

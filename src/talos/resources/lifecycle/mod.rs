@@ -7,7 +7,7 @@ mod plan;
 mod read;
 
 use formats::endpoint::Endpoint;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::text::ADDRESS;
 use runtime::{diagnostics::sentence, executor};
 use talos_planner::{
@@ -47,7 +47,7 @@ fn factory_inputs(services: Option<&Services>, server_id: Option<String>) -> Fac
 fn server_id<K: Kind>(values: &K, prior: &K, services: Option<&Services>) -> Option<String> {
     let local = |values: &K| {
         let inputs = factory_inputs(services, None);
-        match values.desired(&inputs, &mut Problems::new())?.source {
+        match values.desired(&inputs, &mut Diagnostics::new())?.source {
             Source::Factory { url, id, .. } => Some((url, id.to_string())),
             _ => None,
         }
@@ -92,33 +92,34 @@ fn target(
     context: &Context,
     values: &impl Kind,
     server_id: Option<String>,
-) -> Result<Desired, Problems> {
-    let mut diagnostics = Problems::new();
+) -> Result<Desired, Diagnostics> {
+    let mut diagnostics = Diagnostics::new();
     let inputs = factory_inputs(Some(&context.services), server_id);
     values.desired(&inputs, &mut diagnostics).ok_or_else(|| diagnostics.errors())
 }
 
-fn stored(private: &[u8]) -> Result<Observed, Problems> {
+fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
     Observed::load(private).map(Option::unwrap_or_default).map_err(|too_new| {
-        Problem::error("The state is from a newer provider", sentence(&too_new.to_string())).into()
+        Diagnostic::error("The state is from a newer provider", sentence(&too_new.to_string()))
+            .into()
     })
 }
 
-fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Problems) -> Outcome<K> {
+fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Diagnostics) -> Outcome<K> {
     Outcome::new(state, observed.store(), diagnostics)
 }
 
 /// The error for a Proxmox cluster that rejects the connection or is not the recorded cluster.
 /// Neither case may be treated as a lost storage.
-fn cluster_error(observed: &Observed) -> Option<Problem> {
+fn cluster_error(observed: &Observed) -> Option<Diagnostic> {
     if let Some(refused) = &observed.refused {
         return Some(connection_error(refused));
     }
     observed.is_different_cluster().then(different_cluster_error)
 }
 
-fn different_cluster_error() -> Problem {
-    Problem::error(
+fn different_cluster_error() -> Diagnostic {
+    Diagnostic::error(
         "The endpoint belongs to a different Proxmox cluster",
         "The cluster at the provider's endpoint has a different CA than the cluster that holds \
          this resource's files, so the same names refer to different files. Nothing was changed.",
@@ -132,7 +133,7 @@ fn different_cluster_error() -> Problem {
     .at(error::storage())
 }
 
-fn connection_error(refused: &Refused) -> Problem {
+fn connection_error(refused: &Refused) -> Diagnostic {
     let (summary, reason, hint) = match refused {
         Refused::Login(reason) => (
             "Proxmox authentication failed",
@@ -145,7 +146,7 @@ fn connection_error(refused: &Refused) -> Problem {
             "Set ca_file or fingerprint in the provider's proxmox block.",
         ),
     };
-    Problem::error(
+    Diagnostic::error(
         summary,
         format!(
             "{}\nThe storages could not be checked, and nothing was changed.",
@@ -158,11 +159,11 @@ fn connection_error(refused: &Refused) -> Problem {
 
 /// Attaches the diagnostic of a failed run to the responsible attribute, if there is one.
 fn at_attribute(
-    diagnostic: Problem,
+    diagnostic: Diagnostic,
     desired: &Desired,
     observed: &Observed,
     error: &executor::Error<Step, ArtifactError>,
-) -> Problem {
+) -> Diagnostic {
     let place = match error {
         executor::Error::Step { step, source, .. } => source.place_in(desired, step),
         executor::Error::Blocked(_) => {

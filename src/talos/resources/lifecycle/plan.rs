@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::{Attr, Problem, Problems, Value};
+use model::{Attr, Diagnostic, Diagnostics, Value};
 use planning::config::reports::Reports;
 use runtime::{
-    diagnostics::{ToProblem, sentence},
+    diagnostics::{ToDiagnostic, sentence},
     setup::ready,
 };
 use talos_planner::{
@@ -32,7 +32,7 @@ use crate::{
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(crate) async fn plan<K: Kind>(setup: &Setup, change: Change<K>) -> Plan<K> {
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     let is_creation = change.is_creation();
     let mut planned = change.planned;
     let services = services(setup);
@@ -58,7 +58,7 @@ async fn plan_creation<K: Kind>(
     planned: &mut K,
     desired: Option<&Desired>,
     is_id_unknown: bool,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     planned.mark_computed_unknown();
     planned.common_mut().reports.clear_drift();
@@ -90,7 +90,7 @@ async fn plan_update<K: Kind>(
     (prior, private): (&K, &[u8]),
     planned: &mut K,
     desired: Option<&Desired>,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if desired.is_none() {
         planned.mark_computed_unknown();
@@ -103,9 +103,9 @@ async fn plan_update<K: Kind>(
         Err(too_new) => return diagnostics.extend(too_new),
     };
     if prior.is_unapplied() {
-        let mut problems = Problems::default();
-        check_imported(desired, &observed, &mut problems);
-        diagnostics.extend(problems);
+        let mut found = Diagnostics::default();
+        check_imported(desired, &observed, &mut found);
+        diagnostics.extend(found);
     }
     if let Ok(context) = ready(setup) {
         let id = prior.common().id.or_default();
@@ -167,29 +167,29 @@ async fn build_host(
     planned: &impl Kind,
     desired: &Desired,
     steps: &[Step],
-) -> Problems {
+) -> Diagnostics {
     let builds = |step: &Step| matches!(step, Step::Build { .. });
     let host = planned.artifact().and_then(|config| config.builder.known());
     let Some(host) = host.filter(|_| steps.iter().any(builds)) else {
-        return Problems::new();
+        return Diagnostics::new();
     };
     let builder = match Builder::new(context, host) {
         Ok(builder) => builder,
         Err(diagnostics) => return diagnostics,
     };
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     let summary = format!("{}: build host {} is not ready", display_name(desired), builder.host());
     match tokio::time::timeout(PROBE_TIMEOUT, builder.probe()).await {
         Ok(Ok(())) => {}
         Ok(Err(fault)) => {
-            let mut warning = fault.problem(summary);
+            let mut warning = fault.diagnostic(summary);
             warning.severity = model::Severity::Warning;
             diagnostics.push(warning);
         }
         Err(_) => {
             let detail = format!("The host did not respond within {} s.", PROBE_TIMEOUT.as_secs());
             let place = Config::BUILDER.member(BuilderConfig::HOST);
-            diagnostics.push(Problem::warning(summary, detail).at(place));
+            diagnostics.push(Diagnostic::warning(summary, detail).at(place));
         }
     }
     diagnostics
@@ -208,17 +208,17 @@ pub(super) async fn claim_files(
     owner: &str,
     desired: &Desired,
     actual: &Observed,
-) -> Problems {
+) -> Diagnostics {
     let expected = locations(desired, actual);
     let conflict = context.claims.claim(owner, &desired.content(), expected).await;
     let (attribute, file) = match conflict {
-        None => return Problems::new(),
+        None => return Diagnostics::new(),
         Some(Place::Volume(file)) => {
             (Common::FILE_NAME, format!("{}:{}", file.storage, file.volume))
         }
         Some(Place::Local(path)) => (Common::LOCAL_FILE, path),
     };
-    Problem::error(
+    Diagnostic::error(
         "Two resources write the same file",
         format!(
             "Another talos_artifact or talos_artifact_copy in this configuration writes different \
@@ -236,7 +236,7 @@ fn report_blockers(
     desired: &Desired,
     actual: &Observed,
     is_id_unknown: bool,
-    diagnostics: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if let Some(error) = cluster_error(actual) {
         diagnostics.push(error);
@@ -244,12 +244,12 @@ fn report_blockers(
     }
     let plan = planner_artifact::plan(desired, actual);
     if !is_id_unknown {
-        diagnostics.extend(Problems(plan.refusals));
-        diagnostics.extend(Problems(plan.warnings));
+        diagnostics.extend(Diagnostics(plan.refusals));
+        diagnostics.extend(Diagnostics(plan.warnings));
     }
     for wait in plan.waits {
         diagnostics.push(
-            Problem::warning(
+            Diagnostic::warning(
                 format!("{}: a required service is unreachable", display_name(desired)),
                 sentence(&wait.reason),
             )
@@ -258,16 +258,16 @@ fn report_blockers(
     }
 }
 
-fn overlay_errors(desired: &Desired) -> Problems {
-    let mut problems = Problems::default();
-    check_overlay(desired, &mut problems);
-    problems
+fn overlay_errors(desired: &Desired) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
+    check_overlay(desired, &mut diagnostics);
+    diagnostics
 }
 
 /// Checks the version, extensions and overlay against what the factory offers.
-async fn check_factory(services: &Services, config: &Config, desired: &Desired) -> Problems {
+async fn check_factory(services: &Services, config: &Config, desired: &Desired) -> Diagnostics {
     let Source::Factory { url, schematic, .. } = &desired.source else {
-        return Problems::new();
+        return Diagnostics::new();
     };
     let version = desired.variant.version.to_string();
     let factory = || Factory::new(&services.factory_at(Some(url)));
@@ -286,7 +286,7 @@ async fn check_factory(services: &Services, config: &Config, desired: &Desired) 
         None
     };
     let catalog = FactoryCatalog { versions, extensions, overlays };
-    let mut problems = Problems::default();
-    check_catalog(config, desired, &catalog, &mut problems);
-    problems
+    let mut diagnostics = Diagnostics::default();
+    check_catalog(config, desired, &catalog, &mut diagnostics);
+    diagnostics
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
     diagnostics::sentence,
@@ -29,7 +29,7 @@ pub(crate) async fn read<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome
     };
     if current.state.is_unapplied() {
         let observed = observe::imported(&context.services, before.recorded).await;
-        return outcome(current.state, &observed, Problems::new());
+        return outcome(current.state, &observed, Diagnostics::new());
     }
     // Register the files before anything slow, so that a concurrent delete knows about them.
     let id = current.state.common().id.or_default();
@@ -42,7 +42,7 @@ pub(crate) async fn read<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome
     let limit = current.state.common().timeouts.limit(Operation::Read);
     let observation = observe::all(&context, &desired, &before, Depth::Plan);
     let Ok(mut observed) = tokio::time::timeout(limit, observation).await else {
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         diagnostics.warning(
             Path::NONE,
             format!("{}: refresh timed out", display_name(&desired)),
@@ -71,7 +71,7 @@ pub(crate) async fn read<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome
 
 /// Warns about unreachable services, once per reason. A rejected login and a different cluster are
 /// errors, because plans would otherwise report no changes forever.
-fn outage_warnings(desired: &Desired, observed: &Observed) -> Problems {
+fn outage_warnings(desired: &Desired, observed: &Observed) -> Diagnostics {
     if let Some(error) = cluster_error(observed) {
         return error.into();
     }
@@ -98,7 +98,7 @@ fn outage_warnings(desired: &Desired, observed: &Observed) -> Problems {
             note(reason, format!("tag {tag}"));
         }
     }
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     for (reason, what) in unreachable {
         diagnostics.warning(
             Path::NONE,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use formats::mutex::held;
-use model::Problem;
+use model::Diagnostic;
 use proxmox::{Distribution, NodeStorage, Transfer, Watch};
 use runtime::progress::Progress;
 use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
@@ -198,7 +198,7 @@ impl ArtifactWork<'_> {
             if !matches!(error.kind(), proxmox::Kind::Forbidden(_)) {
                 return Err(error.into());
             }
-            self.warn(Problem::warning(
+            self.warn(Diagnostic::warning(
                 format!("{storage}:{volume} was not removed from {node}"),
                 format!(
                     "The Proxmox user is not allowed to delete it: {}. Delete the file manually \

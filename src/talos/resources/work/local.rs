@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use model::Problem;
+use model::Diagnostic;
 use talos_planner::{MODIFIED_FILE, StepOutcome};
 
 use super::ArtifactWork;
@@ -38,7 +38,7 @@ impl ArtifactWork<'_> {
             return Ok(StepOutcome::default());
         };
         if written.is_none_or(|written| written.bytes.sha256 != found) {
-            self.warn(Problem::warning(
+            self.warn(Diagnostic::warning(
                 MODIFIED_FILE,
                 format!(
                     "{path} is no longer the file that this resource wrote, so it was not removed."

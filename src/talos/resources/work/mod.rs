@@ -18,7 +18,7 @@ use std::{
 
 use formats::mutex::held;
 use futures::future::BoxFuture;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use runtime::{
     executor::{Ensure, Next, Retry, Work},
     progress::Progress,
@@ -48,7 +48,7 @@ pub(super) struct ArtifactWork<'a> {
     last: Mutex<Observed>,
     /// Files that were written before this run.
     before: BTreeSet<VolumeKey>,
-    warnings: Mutex<Problems>,
+    warnings: Mutex<Diagnostics>,
     /// The locked cache entry of the image.
     slot: AsyncMutex<Option<LockedImage>>,
     /// The locked cache entry of the installer that the imager built.
@@ -105,7 +105,7 @@ impl<'a> ArtifactWork<'a> {
         held(&self.last)
     }
 
-    fn warn(&self, diagnostic: Problem) {
+    fn warn(&self, diagnostic: Diagnostic) {
         let mut warnings = held(&self.warnings);
         if !warnings.iter().any(|known| *known == diagnostic) {
             warnings.push(diagnostic);
@@ -114,7 +114,7 @@ impl<'a> ArtifactWork<'a> {
 
     /// Returns the last observation and the warnings. Clears the cache entries if the apply is
     /// complete.
-    pub(super) async fn end(self, is_complete: bool) -> (Observed, Problems) {
+    pub(super) async fn end(self, is_complete: bool) -> (Observed, Diagnostics) {
         if is_complete {
             let finished = self.finished_uploads();
             let content = self.desired.content();
@@ -189,7 +189,7 @@ impl<'a> ArtifactWork<'a> {
 
     /// Warns that an owned file was handed over to another resource of this run.
     fn warn_handed_over(&self, what: &str) {
-        self.warn(Problem::warning(
+        self.warn(Diagnostic::warning(
             format!("{what} was not removed"),
             "Another resource in this configuration uses the file. If that resource adopted it as \
              an existing file, it will not remove it either. Delete the file manually when you no \
@@ -254,8 +254,8 @@ impl Work for ArtifactWork<'_> {
                 });
             }
             *self.last() = observed;
-            for problem in &plan.warnings {
-                self.warn(Problem::warning(&*problem.summary, &*problem.detail()));
+            for diagnostic in &plan.warnings {
+                self.warn(Diagnostic::warning(&*diagnostic.summary, &*diagnostic.detail()));
             }
             Ok(Next {
                 wave: planner_artifact::wave(&plan.steps),

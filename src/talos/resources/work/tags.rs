@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::Problem;
+use model::Diagnostic;
 use registry::{Artifact, Image, Outcome, Pushed, Reference};
 use runtime::{diagnostics::sentence, progress::Progress};
 use talos_planner::{Source, StepOutcome, Tagged};
@@ -38,7 +38,7 @@ impl ArtifactWork<'_> {
             Ok(None) => format!("{from} does not exist"),
             Err(fault) => fault.line(),
         };
-        self.warn(Problem::warning(
+        self.warn(Diagnostic::warning(
             "Cannot resolve the installer digest",
             format!(
                 "{} installer_image still refers to the installer by tag. installer_image_digest \

@@ -9,25 +9,25 @@ fn check(change: impl Fn(&mut NodeConfig)) -> Vec<String> {
     let mut first = config("10.0.1.11");
     change(&mut first);
     let nodes = [("1", first), ("2", config("10.0.1.12"))];
-    let mut problems = Problems::default();
-    resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut problems);
-    problems
+    let mut diagnostics = Diagnostics::default();
+    resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut diagnostics);
+    diagnostics
         .0
         .iter()
-        .map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary))
+        .map(|diagnostic| format!("{}: {}", diagnostic.path.dotted(), diagnostic.summary))
         .collect()
 }
 
 #[test]
 fn addresses_follow_from_the_host() {
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     let mut named = config("db1.example");
     named.address = Some("10.0.1.11".to_owned());
     let mut advertised = config("FD00:0::2");
     advertised.advertise = Some("etcd2.example".to_owned());
     let nodes = [("1", named), ("2", advertised)];
-    let nodes = resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut problems);
-    assert_eq!(problems.0, []);
+    let nodes = resolve(&nodes.map(|(key, node)| (key.to_owned(), node)).into(), &mut diagnostics);
+    assert_eq!(diagnostics.0, []);
     let reported: Vec<_> =
         nodes.values().map(|node| (node.address.to_string(), node.advertise.as_str())).collect();
     assert_eq!(
@@ -106,9 +106,9 @@ fn names_must_fit_urls_lists_and_certificates() {
 
 #[test]
 fn rejects_node_keys_with_hyphens() {
-    let mut problems = Problems::default();
+    let mut diagnostics = Diagnostics::default();
     let nodes = [("a-1".to_owned(), config("10.0.1.11"))].into();
-    assert!(resolve(&nodes, &mut problems).is_empty());
-    assert_eq!(problems.0[0].summary, "Invalid node key");
-    assert!(problems.0[0].detail().contains("1 to 16 lowercase letters"));
+    assert!(resolve(&nodes, &mut diagnostics).is_empty());
+    assert_eq!(diagnostics.0[0].summary, "Invalid node key");
+    assert!(diagnostics.0[0].detail().contains("1 to 16 lowercase letters"));
 }

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use host::{Identity, KnownHosts, SshTarget};
-use model::{Attr, Problem};
+use model::{Attr, Diagnostic};
 use planning::config::node::NodeConfig;
 
 use super::{Connection, DEFAULT_KEY_FILES, JumpHostConfig, LoginConfig, Settings, at_home};
 
 impl Settings {
     /// The attributes of the block, without secrets. `node` is the host that the user named.
-    pub fn export(&self, node: &NodeConfig) -> Result<Connection, Problem> {
+    pub fn export(&self, node: &NodeConfig) -> Result<Connection, Diagnostic> {
         let target = self.target(node)?;
         // Resources name hosts by address, so the options of an alias have to be spelled out.
         let by_address = NodeConfig { host: target.host.clone(), ..node.clone() };

@@ -7,12 +7,12 @@ fn node(host: &str) -> NodeConfig {
 }
 
 fn read(block: &Connection) -> (Settings, Vec<String>) {
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     let settings = Settings::read(block, &SshConfig::SSH.into(), &mut diagnostics);
     (settings, diagnostics.iter().map(|found| found.summary.clone()).collect())
 }
 
-fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<SshTarget, Problem> {
+fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<SshTarget, Diagnostic> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), config).expect("a writable file");
     let block =

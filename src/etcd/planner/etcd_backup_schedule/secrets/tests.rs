@@ -55,7 +55,7 @@ fn host<'a>(view: &'a mut View, node: &str) -> &'a mut HostFacts {
 fn lacks(config: &Config, view: &View) -> String {
     let refusal = require(config, view, &updates(view)).err();
     refusal
-        .map(|problem| problem.cause)
+        .map(|diagnostic| diagnostic.cause)
         .unwrap_or_default()
         .replace(" The stored secrets were not changed.", "")
 }

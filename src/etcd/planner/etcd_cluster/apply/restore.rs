@@ -1,7 +1,7 @@
 //! What each host does within the step that restores a backup.
 
 use formats::backup::access::Rules;
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{change::Desired, render::running::as_it_runs, state::cluster::ClusterState},
@@ -73,10 +73,10 @@ pub fn restored_rules(
     on_hosts: impl Iterator<Item = Rules>,
     saved: Option<&Rules>,
     fault: Option<&str>,
-) -> Result<Option<Rules>, Problem> {
+) -> Result<Option<Rules>, Diagnostic> {
     match (on_hosts.max_by_key(|rules| rules.revision), saved, fault) {
         (newest, ..) if newest.is_some() || is_resumed || !desired.keeps_rules() => Ok(newest),
-        (_, None, Some(why)) => Err(Problem::refusal(
+        (_, None, Some(why)) => Err(Diagnostic::refusal(
             format!(
                 "the record {why}, so the restore would bring back the users and roles of the \
                  snapshot, which the plan did not announce"

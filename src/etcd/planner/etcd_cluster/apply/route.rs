@@ -1,6 +1,6 @@
 //! Which member receives a membership change, and which one leads after a removal.
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
@@ -27,7 +27,7 @@ pub enum Route {
 
 impl Route {
     /// For a change that concerns the node `key`: to the leader, or else to any healthy member.
-    pub fn of(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Self, Problem> {
+    pub fn of(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Self, Diagnostic> {
         let own = healthy_peer(desired, observed, key);
         match old_peer(observed).filter(|old| old.leads || own.is_err()) {
             Some(old) => Ok(Self::Old(old)),
@@ -49,7 +49,7 @@ pub struct Handover {
 
 impl Handover {
     /// From an old member of a migration to a new one.
-    pub fn from_old(desired: &Desired, observed: &Observed, id: u64) -> Result<Self, Problem> {
+    pub fn from_old(desired: &Desired, observed: &Observed, id: u64) -> Result<Self, Diagnostic> {
         let mut healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
         let found = healthy.find_map(|key| Some((key.clone(), observed.member(key)?.member_id)));
         let (key, successor) = found.ok_or_else(|| no_healthy_member("new"))?;
@@ -58,7 +58,7 @@ impl Handover {
     }
 
     /// From a new member of an abandoned migration to an old one.
-    pub fn to_old(observed: &Observed, key: &NodeKey) -> Result<Self, Problem> {
+    pub fn to_old(observed: &Observed, key: &NodeKey) -> Result<Self, Diagnostic> {
         let old = old_peer(observed).ok_or_else(|| no_healthy_member("old"))?;
         let leader = observed.leads(key).then(|| Route::Own(key.clone())).into_iter().collect();
         Ok(Self { leader, successor: old.member_id, route: Route::Old(old) })
@@ -70,7 +70,7 @@ impl Handover {
         observed: &Observed,
         key: &NodeKey,
         id: u64,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, Diagnostic> {
         let via = healthy_peer(desired, observed, key)?;
         let (successor, leader) =
             observed.member(via).map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id));
@@ -81,8 +81,8 @@ impl Handover {
     }
 }
 
-fn no_healthy_member(side: &str) -> Problem {
-    Problem::refusal(
+fn no_healthy_member(side: &str) -> Diagnostic {
+    Diagnostic::refusal(
         format!("no healthy {side} member is available to change the member list"),
         format!("bring the {side} members back online first."),
     )

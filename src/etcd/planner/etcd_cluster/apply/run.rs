@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     consent::{Consent, Disruption},
@@ -143,7 +143,7 @@ impl Run {
     ///
     /// # Errors
     /// The cluster is in a state that an operator must resolve.
-    pub fn next(&self, desired: &Desired, observed: &Observed) -> Result<Plan, Problem> {
+    pub fn next(&self, desired: &Desired, observed: &Observed) -> Result<Plan, Diagnostic> {
         let desired = &remaining_after(desired, &self.completed);
         self.check_hosts(desired, observed)?;
         let observed = &self.without_ungranted_history(observed);
@@ -182,10 +182,10 @@ impl Run {
 
     /// Checks that the hosts are those that the change started on, and that they still hold this
     /// cluster.
-    fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Problem> {
+    fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Diagnostic> {
         let refuse = |why: String, hint: &str| {
             let hint = hint.to_owned();
-            Err(Problem::refusal(why, hint))
+            Err(Diagnostic::refusal(why, hint))
         };
         let state = &ClusterState::new(desired, observed);
         let forgotten = forgotten(state);
@@ -226,14 +226,14 @@ impl Run {
         desired: &Desired,
         observed: &Observed,
         plan: Plan,
-    ) -> Result<Plan, Problem> {
+    ) -> Result<Plan, Diagnostic> {
         let Some(announced) = &self.announced else {
             return Ok(plan);
         };
         for step in plan.wave().iter().filter(|step| step.needs_consent()) {
             let grant = step.grant().and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
-                return Err(Problem::refusal(
+                return Err(Diagnostic::refusal(
                     format!(
                         "the cluster changed since the plan, which did not announce \"{step}\""
                     ),

@@ -11,7 +11,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use model::Problems;
+use model::Diagnostics;
 use semver::Version;
 
 use crate::{
@@ -124,9 +124,9 @@ impl Desired {
         issuer: Issuer,
         trusted_roots: Roots,
         archives: &Archives,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
-        let spec = Spec::read(config, issuer, trusted_roots, archives, problems)?;
+        let spec = Spec::read(config, issuer, trusted_roots, archives, diagnostics)?;
         Some(Self { spec, change: Change::default() })
     }
 

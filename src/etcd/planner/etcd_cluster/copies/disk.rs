@@ -1,6 +1,6 @@
 //! Data directories that have survived the installation of their hosts.
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
@@ -59,7 +59,7 @@ pub fn find_database<'a>(
     desired: &Desired,
     source: &DiskSource,
     copies: &'a CopiesFact,
-) -> Result<&'a DatabaseFact, Problem> {
+) -> Result<&'a DatabaseFact, Diagnostic> {
     let key = &source.key;
     let data_path = desired.paths(key).data;
     let readable = || copies.databases.iter().filter(|database| database.error.is_empty());
@@ -85,6 +85,6 @@ pub fn find_database<'a>(
             none if none.is_empty() => "Mount its disk, or choose another copy.".to_owned(),
             choices => format!("Choose another copy, or one that this host has:{choices}"),
         };
-        Problem::refusal(cause, hint)
+        Diagnostic::refusal(cause, hint)
     })
 }

@@ -1,6 +1,6 @@
 use expect_test::{Expect, expect};
 use formats::backup::{Decryption, NewestPoint, S3};
-use model::Problems;
+use model::Diagnostics;
 
 use super::*;
 use crate::{
@@ -254,7 +254,7 @@ fn with_restore(from: &str, lost: &[&str], trigger: Option<&str>) -> Desired {
     desired(3).with(|next| next.restore = Some(restore))
 }
 
-fn plan(configured: Desired, facts: &Observed) -> Problems {
+fn plan(configured: Desired, facts: &Observed) -> Diagnostics {
     let before = desired(3);
     // A plan has only what the refresh has stored.
     let facts = &Observed::stored(&facts.store());
@@ -262,17 +262,17 @@ fn plan(configured: Desired, facts: &Observed) -> Problems {
     check(Stage::PlanChange, &View { before: Some(before), known: facts.clone(), ..view })
 }
 
-fn about_copies(problems: &Problems) -> Vec<String> {
-    let own = problems.iter().filter(|problem| problem.detail().contains("revision"));
-    own.map(|problem| format!("{}: {}", problem.summary, problem.detail())).collect()
+fn about_copies(diagnostics: &Diagnostics) -> Vec<String> {
+    let own = diagnostics.iter().filter(|diagnostic| diagnostic.detail().contains("revision"));
+    own.map(|diagnostic| format!("{}: {}", diagnostic.summary, diagnostic.detail())).collect()
 }
 
 #[test]
 fn forcing_an_older_copy_warns_with_both_revisions_and_the_other_route() {
     let forced = || with_restore("member:1", &["2", "3"], Some("fire"));
-    let problems = plan(forced(), &survivor(true, bucket(1, Some(90))));
-    assert!(!problems.has_errors(), "{problems:?}");
-    let [warning] = &about_copies(&problems)[..] else { panic!("{problems:?}") };
+    let diagnostics = plan(forced(), &survivor(true, bucket(1, Some(90))));
+    assert!(!diagnostics.has_errors(), "{diagnostics:?}");
+    let [warning] = &about_copies(&diagnostics)[..] else { panic!("{diagnostics:?}") };
     assert!(warning.starts_with("Cluster k8s: another copy of the data is newer"), "{warning}");
     assert!(warning.contains("revision 50") && warning.contains("revision 90"), "{warning}");
     assert_eq!(sources(warning), ["latest"]);
@@ -328,8 +328,8 @@ fn a_recovery_moves_old_directories_aside_but_a_new_cluster_does_not() {
 #[test]
 fn restoring_an_older_disk_warns_with_both_revisions() {
     let recovery = recovering(&with_restore("disk:1", &[], None), &desired(3));
-    let problems = check(Stage::PlanCreation, &View::of(recovery, rebuilt([50, 52, 50])));
-    let [warning] = &about_copies(&problems)[..] else { panic!("{problems:?}") };
+    let diagnostics = check(Stage::PlanCreation, &View::of(recovery, rebuilt([50, 52, 50])));
+    let [warning] = &about_copies(&diagnostics)[..] else { panic!("{diagnostics:?}") };
     assert!(warning.contains("may be newer") && warning.contains("revision 52"), "{warning}");
 }
 

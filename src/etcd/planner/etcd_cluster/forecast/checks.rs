@@ -2,7 +2,7 @@
 //! into.
 
 use formats::etcd::quorum::Quorum;
-use model::{Path, Problems, Severity};
+use model::{Diagnostics, Path, Severity};
 use semver::Version;
 
 use crate::{
@@ -28,20 +28,20 @@ use crate::{
 };
 
 /// Warns about the steps that the plan announces.
-pub(crate) fn warn(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
-    warn_no_tolerance(view, steps, problems);
-    warn_force_new_cluster(&view.desired, steps, problems);
+pub(crate) fn warn(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagnostics) {
+    warn_no_tolerance(view, steps, diagnostics);
+    warn_force_new_cluster(&view.desired, steps, diagnostics);
 }
 
 /// Refuses an update whose forecast has a step that would fail.
-pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, problems: &mut Problems) {
+pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     // With other certificates, the apply sees other members and permissions than the refresh did.
     let changes_credentials = desired.change.former_issuer.is_some() || desired.change.was_kept;
     let Some(first) = forecast.walks.first().filter(|_| !changes_credentials) else {
         return;
     };
-    let mut refusals = Problems::default();
+    let mut refusals = Diagnostics::default();
     check_root_role(view, first, &mut refusals);
     for walk in &forecast.walks {
         check_joins(&walk.state(), &walk.plan, &mut refusals);
@@ -59,14 +59,14 @@ pub(crate) fn refuse(view: &View<Desired>, forecast: &StageWalks, problems: &mut
                  error into a warning.",
             );
         }
-        problems.0.push(refusal);
+        diagnostics.0.push(refusal);
     }
 }
 
 /// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
 /// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
 /// be unavailable during an outage.
-fn warn_force_new_cluster(desired: &Desired, steps: &[Step], problems: &mut Problems) {
+fn warn_force_new_cluster(desired: &Desired, steps: &[Step], diagnostics: &mut Diagnostics) {
     let runs = &desired.version;
     let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
     let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
@@ -74,7 +74,7 @@ fn warn_force_new_cluster(desired: &Desired, steps: &[Step], problems: &mut Prob
         && is_affected
         && steps.iter().any(forces)
     {
-        problems
+        diagnostics
             .warning(
                 Config::VERSION,
                 format!("Recovery from quorum loss can fail with etcd {runs}"),
@@ -86,13 +86,13 @@ fn warn_force_new_cluster(desired: &Desired, steps: &[Step], problems: &mut Prob
 }
 
 /// Refuses a change that etcd's authentication would reject.
-fn check_root_role(view: &View<Desired>, first: &Walk, problems: &mut Problems) {
+fn check_root_role(view: &View<Desired>, first: &Walk, diagnostics: &mut Diagnostics) {
     let state = &first.state();
     let Some([why, hint]) = denied(state) else {
         return;
     };
     if let Some(action) = needs_root_role(view, state, &first.plan) {
-        problems
+        diagnostics
             .error(
                 Path::NONE,
                 format!("Cluster {}: this change needs the etcd role root", view.desired.name),
@@ -165,7 +165,7 @@ fn needs_root_role(view: &View<Desired>, state: &ClusterState<'_>, plan: &Plan) 
 
 /// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in
 /// `etcdserver/server.go`).
-fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
+fn check_joins(state: &ClusterState<'_>, plan: &Plan, diagnostics: &mut Diagnostics) {
     if state.members().is_none() {
         return;
     }
@@ -201,7 +201,7 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
         );
         let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
-        problems
+        diagnostics
             .error(
                 NODES.key(node.as_str()),
                 format!(
@@ -232,14 +232,14 @@ fn needs_all_voters(version: &Version) -> bool {
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have
 /// some.
-fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
+fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let state = ClusterState::new(desired, &view.observed);
     let mut outages = steps.iter().filter_map(Step::outage);
     let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
         let current = view.before.as_ref().unwrap_or(desired);
-        problems
+        diagnostics
             .warning(
                 NODES,
                 format!(

@@ -4,7 +4,7 @@ mod checks;
 pub(crate) mod projection;
 mod stages;
 
-use model::{Problem, Severity};
+use model::{Diagnostic, Severity};
 
 use crate::{
     etcd_cluster::{
@@ -23,8 +23,8 @@ use crate::{
 pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
     let mut forecast = Forecast::default();
     let before = view.before.as_ref();
-    if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
-        forecast.refusal = Some(Problem { severity: Severity::Warning, ..problem });
+    if let Some(diagnostic) = before.and_then(|before| reissued(before, &view.desired)) {
+        forecast.refusal = Some(Diagnostic { severity: Severity::Warning, ..diagnostic });
         return forecast;
     }
     let mut announced = Vec::new();
@@ -33,14 +33,14 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
         // Each update is forecast without the earlier ones. After one that replaces a member, the
         // checks would still count that member as down.
         let has_joined = announced.iter().any(|step| matches!(step, Step::AddLearner { .. }));
-        if !has_joined && !forecast.problems.has_errors() {
-            checks::refuse(update, &stages, &mut forecast.problems);
+        if !has_joined && !forecast.diagnostics.has_errors() {
+            checks::refuse(update, &stages, &mut forecast.diagnostics);
         }
-        if let Some(Problem { cause: why, hint, .. }) = stages.no_version_path {
+        if let Some(Diagnostic { cause: why, hint, .. }) = stages.no_version_path {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
             let detail = format!("{why}. Nothing is changed until then.");
             forecast.refusal =
-                Some(Problem::warning(summary, detail).at(Config::VERSION).with_hint(hint));
+                Some(Diagnostic::warning(summary, detail).at(Config::VERSION).with_hint(hint));
             break;
         }
         forecast.steps.extend(stages.lines);
@@ -53,6 +53,6 @@ pub(crate) fn forecast(view: &View<Desired>) -> Forecast {
         }
     }
     forecast.consent = announced.iter().filter_map(Step::grant).collect();
-    checks::warn(view, &announced, &mut forecast.problems);
+    checks::warn(view, &announced, &mut forecast.diagnostics);
     forecast
 }

@@ -1,6 +1,6 @@
 //! Follows the stages of one update as an apply would, on expected facts instead of observed ones.
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
@@ -41,7 +41,7 @@ pub(crate) struct StageWalks {
     /// Each walk of the phase table, in order.
     pub(crate) walks: Vec<Walk>,
     /// Why the desired version cannot be reached.
-    pub(crate) no_version_path: Option<Problem>,
+    pub(crate) no_version_path: Option<Diagnostic>,
     /// The summary of a scale-up and its new nodes, until the first of them joins.
     scale_up: Option<(String, Vec<NodeKey>)>,
 }

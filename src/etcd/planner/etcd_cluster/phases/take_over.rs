@@ -1,6 +1,6 @@
 //! Takes members over from the previous tool.
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     etcd_cluster::{
@@ -74,7 +74,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
                 Ok(Origin { unit, .. }) => {
                     plan.steps.push(Step::KeepCertificates { node: node(), unit });
                 }
-                Err(Problem { cause: why, .. }) => {
+                Err(Diagnostic { cause: why, .. }) => {
                     plan.blocked
                         .push(Blocker::CannotAdopt { node: Location::of(state.desired, key), why });
                 }

@@ -1,7 +1,7 @@
 //! Checks that a backup can be restored into a cluster.
 
 use formats::pki::role::is_scope;
-use model::Problem;
+use model::Diagnostic;
 use semver::Version;
 
 use crate::{
@@ -28,9 +28,9 @@ pub const LOCKS: &str = "Locks and leader keys return to their former holders. B
 
 /// Refuses a pending in-place restore if the cluster's etcd version cannot perform it with any
 /// backup.
-pub(crate) fn too_old(desired: &Desired) -> Option<Problem> {
+pub(crate) fn too_old(desired: &Desired) -> Option<Diagnostic> {
     (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| {
-        Problem::refusal(
+        Diagnostic::refusal(
             format!(
                 "etcdutl {} does not have --bump-revision, which a restore needs (added in \
                  {FIRST_WITH_BUMP})",
@@ -46,7 +46,7 @@ pub(crate) fn too_old(desired: &Desired) -> Option<Problem> {
 pub(crate) fn check_on_version_path(
     state: &ClusterState<'_>,
     backup: &backup::Manifest,
-) -> Option<Problem> {
+) -> Option<Diagnostic> {
     check_backup(state.desired, backup).or_else(|| {
         let first = at_version(state.desired, version_path(state).ok()?.first()?);
         too_new(&first, &backup.etcd_version)
@@ -54,8 +54,8 @@ pub(crate) fn check_on_version_path(
 }
 
 /// Refuses a backup that cannot be restored into this cluster.
-pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Problem> {
-    let refuse = |why: String, hint: String| Some(Problem::refusal(why, hint));
+pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Diagnostic> {
+    let refuse = |why: String, hint: String| Some(Diagnostic::refusal(why, hint));
     if let Some(refusal) = too_new(desired, &backup.etcd_version) {
         return Some(refusal);
     }
@@ -78,7 +78,7 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Prob
 }
 
 /// Refuses a backup that was written by a newer minor version of etcd.
-pub fn too_new(desired: &Desired, written_by: &str) -> Option<Problem> {
+pub fn too_new(desired: &Desired, written_by: &str) -> Option<Diagnostic> {
     let (written, running) = (version::plain(written_by)?, &desired.version);
     let reads =
         |version: &Version| (written.major, written.minor) <= (version.major, version.minor);
@@ -89,7 +89,7 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Problem> {
         format!("Set version to a {}.{} release or later.", written.major, written.minor)
     };
     (!reads(running)).then(|| {
-        Problem::refusal(
+        Diagnostic::refusal(
             format!("the backup was written by etcd {written}, which etcd {running} cannot read"),
             hint,
         )
@@ -97,9 +97,9 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Problem> {
 }
 
 /// Refuses a backup of `size` bytes that does not fit in the quota.
-pub fn too_large(desired: &Desired, size: u64) -> Option<Problem> {
+pub fn too_large(desired: &Desired, size: u64) -> Option<Diagnostic> {
     backup::exceeds_quota(size, desired.quota_bytes())
-        .map(|[why, hint]| Problem::refusal(why, hint))
+        .map(|[why, hint]| Diagnostic::refusal(why, hint))
 }
 
 /// The certificate scope of the backed-up cluster, if that cluster had the same name as this one.

@@ -1,14 +1,14 @@
 //! Checks the names of the members against the name constraints of their CA.
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{change::Desired, render::certificate::subject, spec::config::Config},
     pki::certificate::Certificate,
 };
 
-pub(super) fn check(desired: &Desired, authorities: &[Certificate], problems: &mut Problems) {
+pub(super) fn check(desired: &Desired, authorities: &[Certificate], diagnostics: &mut Diagnostics) {
     for authority in authorities {
         let subjects = desired
             .nodes
@@ -17,7 +17,7 @@ pub(super) fn check(desired: &Desired, authorities: &[Certificate], problems: &m
         let names: Vec<String> = subjects
             .flat_map(|subject| [subject.dns_names, subject.ip_addresses].concat())
             .collect();
-        authority.check_names(Config::ISSUER, &names, problems);
+        authority.check_names(Config::ISSUER, &names, diagnostics);
     }
 }
 
@@ -33,14 +33,14 @@ mod tests {
             Subtree::Dns("corp.example".to_owned()),
             Subtree::Ip(vec![10, 0, 0, 0, 255, 0, 0, 0]),
         ];
-        let mut problems = Problems::default();
+        let mut diagnostics = Diagnostics::default();
         check(
             &desired(3).with(|next| next.certificate_domain = Some("corp.example".to_owned())),
             &company,
-            &mut problems,
+            &mut diagnostics,
         );
-        assert_eq!(problems.0, []);
-        check(&desired(3), &company, &mut problems);
-        assert!(problems.0[0].detail().contains("127.0.0.1, ::1, etcd-k8s-1,"));
+        assert_eq!(diagnostics.0, []);
+        check(&desired(3), &company, &mut diagnostics);
+        assert!(diagnostics.0[0].detail().contains("127.0.0.1, ::1, etcd-k8s-1,"));
     }
 }

@@ -1,6 +1,6 @@
 //! The rows of the table of checks that combine several checks, or select what a check reads.
 
-use model::{Path, Problem, Problems};
+use model::{Diagnostic, Diagnostics, Path};
 
 use crate::{
     backup::RestoreConfig,
@@ -53,54 +53,68 @@ fn with_answers<'a>(view: &'a View, answers: Option<&Observed>) -> ClusterState<
     ClusterState::new(&view.desired, &observed)
 }
 
-pub(super) fn certificates_and_tokens(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    certificate_names::check(&view.desired, &view.answers.authorities, problems);
+pub(super) fn certificates_and_tokens(
+    view: &View,
+    _: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    certificate_names::check(&view.desired, &view.answers.authorities, diagnostics);
     if let Some(access) = &view.answers.access {
-        check_token_files(&ClusterState::new(&view.desired, access), problems);
+        check_token_files(&ClusterState::new(&view.desired, access), diagnostics);
     }
 }
 
-pub(super) fn allowed_changes(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn allowed_changes(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if let Some(before) = &view.before {
-        if total_loss::refuses_unsaved(before, &view.desired, &view.known, problems) {
+        if total_loss::refuses_unsaved(before, &view.desired, &view.known, diagnostics) {
             return;
         }
         let known = &ClusterState::new(&view.desired, &view.known);
-        refuse(before, &view.desired, problems);
-        readdress::refuse_other_members(before, known, problems);
-        migration::check_change(before, &view.desired, problems);
-        migration::check_confirmation(state, problems);
-        former_members::warn(before, known, problems);
-        admin_user::check(before, state, problems);
+        refuse(before, &view.desired, diagnostics);
+        readdress::refuse_other_members(before, known, diagnostics);
+        migration::check_change(before, &view.desired, diagnostics);
+        migration::check_confirmation(state, diagnostics);
+        former_members::warn(before, known, diagnostics);
+        admin_user::check(before, state, diagnostics);
         // Adopted members get their directories when they converge.
         if before.nodes.keys().any(|key| state.origin(key).is_none()) {
-            data_directories::refuse(before, &view.desired, view.connection_changed, problems);
+            data_directories::refuse(before, &view.desired, view.connection_changed, diagnostics);
         }
     }
 }
 
 /// A cluster that is on none of the hosts in its state may have moved, or be lost.
-pub(super) fn lost_cluster(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn lost_cluster(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     // The configuration of an unsaved move leads to the cluster, and brings the state up to date.
     let is_found = view.known.is_gone() && state.is_bootstrapped();
     let mut registered = view.answers.registered.iter();
-    if !is_found && !registered.any(|found| unsaved_move::refuses(&view.desired, found, problems)) {
-        total_loss::check(before, &view.desired, &view.known, problems);
+    if !is_found
+        && !registered.any(|found| unsaved_move::refuses(&view.desired, found, diagnostics))
+    {
+        total_loss::check(before, &view.desired, &view.known, diagnostics);
     }
 }
 
-pub(super) fn moved_cluster(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn moved_cluster(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some(registered) = &view.answers.registered {
-        unsaved_move::refuses(&view.desired, registered, problems);
+        unsaved_move::refuses(&view.desired, registered, diagnostics);
     }
 }
 
-pub(super) fn backup_to_restore(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn backup_to_restore(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     let backup = view.answers.backup.as_ref().and_then(|(_, manifest)| manifest.as_ref());
     let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
     if let Some(previous) = previous.filter(|previous| **previous > view.desired.quota_bytes()) {
-        problems
+        diagnostics
             .warning(
                 attribute_of("quota-backend-bytes"),
                 "The backed-up cluster had a larger quota",
@@ -110,8 +124,8 @@ pub(super) fn backup_to_restore(view: &View, state: &ClusterState<'_>, problems:
     }
     let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
     if let Some(refusal) = refusal {
-        let Problem { cause: why, hint, .. } = refusal;
-        problems
+        let Diagnostic { cause: why, hint, .. } = refusal;
+        diagnostics
             .error(
                 Config::RESTORE.member(RestoreConfig::FROM),
                 "The backup cannot be restored",
@@ -121,14 +135,18 @@ pub(super) fn backup_to_restore(view: &View, state: &ClusterState<'_>, problems:
     }
 }
 
-pub(super) fn new_hosts_are_reachable(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn new_hosts_are_reachable(
+    view: &View,
+    _: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     let before = view.before.as_ref();
     if before.is_some_and(|before| !forces_new_cluster(before, &view.desired)) {
-        on_hosts::refuse_unreachable_new_hosts(view, problems);
+        on_hosts::refuse_unreachable_new_hosts(view, diagnostics);
     }
 }
 
-pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     let mut joining = joining(before, &view.desired);
     joining.nodes.retain(|key, _| {
@@ -136,47 +154,59 @@ pub(super) fn joining_hosts(view: &View, state: &ClusterState<'_>, problems: &mu
         host.is_some_and(|host| host.owner.is_none())
     });
     if !joining.nodes.is_empty() {
-        admit(&state.towards(&joining), Some(&view.desired.id), problems);
+        admit(&state.towards(&joining), Some(&view.desired.id), diagnostics);
     }
 }
 
-pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn new_addresses(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some(before) = &view.before {
         let now = with_answers(view, view.answers.places.as_ref());
-        admit_readdressed(before, &now, problems);
-        readdress::refuse_duplicates(&now, problems);
+        admit_readdressed(before, &now, diagnostics);
+        readdress::refuse_duplicates(&now, diagnostics);
     }
 }
 
-pub(super) fn unfinished_creation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn unfinished_creation(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if view.replaced.is_none() {
-        check_unfinished_create(state, view.own_id(), problems);
+        check_unfinished_create(state, view.own_id(), diagnostics);
     }
 }
 
-pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    superseded::check_unfinished_recovery(view, state, problems);
-    if !superseded::refuses_recovery(state, problems) {
-        admit(state, view.own_id(), problems);
+pub(super) fn new_hosts(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    superseded::check_unfinished_recovery(view, state, diagnostics);
+    if !superseded::refuses_recovery(state, diagnostics) {
+        admit(state, view.own_id(), diagnostics);
     }
 }
 
-pub(super) fn takeover_credentials(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    takeover::warn_of_last_backup(state, problems);
+pub(super) fn takeover_credentials(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
+    takeover::warn_of_last_backup(state, diagnostics);
     if let Some(before) = &view.before {
-        takeover::check_new_credentials(before, state, problems);
+        takeover::check_new_credentials(before, state, diagnostics);
     }
 }
 
-pub(super) fn planned_registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn planned_registration(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if state.hosts().next().is_some() || view.answers.show_move(&view.desired) {
-        registration(view, state, problems);
+        registration(view, state, diagnostics);
         return;
     }
-    let mut refusal = Problems::default();
+    let mut refusal = Diagnostics::default();
     registration(view, state, &mut refusal);
     if refusal.has_errors() {
-        problems.warning(
+        diagnostics.warning(
             Common::NAME,
             format!(
                 "The CA {} already serves a cluster named {}",
@@ -188,11 +218,11 @@ pub(super) fn planned_registration(view: &View, state: &ClusterState<'_>, proble
     }
 }
 
-pub(super) fn resumed_creation(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    on_hosts::warn_resumed(view, problems);
+pub(super) fn resumed_creation(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    on_hosts::warn_resumed(view, diagnostics);
 }
 
-pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     for key in forgotten(state) {
         let fallback = format!(
@@ -201,12 +231,12 @@ pub(super) fn lost_ledger(view: &View, state: &ClusterState<'_>, problems: &mut 
             leave::unless_managed(&names::owner(&desired.name), &cleanup_command(desired, key))
         );
         let what = format!("Cluster {}", desired.name);
-        creation::forgotten(&what, &desired.nodes[key].host, &fallback, problems);
+        creation::forgotten(&what, &desired.nodes[key].host, &fallback, diagnostics);
     }
 }
 
 /// Reports a host that has a member's data directory but no other files of the cluster.
-pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     if state.is_gone() {
         return;
@@ -231,20 +261,20 @@ pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, problems: &m
                 let commands = orphans
                     .iter()
                     .map(|key| format!("\n  {}: {}", desired.label(key), move_aside(key)));
-                problems.error(Path::NONE, summary, format!("Nothing was changed. {list}")).hint(
-                    format!(
+                diagnostics
+                    .error(Path::NONE, summary, format!("Nothing was changed. {list}"))
+                    .hint(format!(
                         "{steps}\n\nTo recover from another copy, first move that data aside, as \
                      root:{}",
                         commands.collect::<String>()
-                    ),
-                );
+                    ));
             }
             return;
         }
         let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
         let data = &paths.data;
         let command = move_aside(key);
-        problems
+        diagnostics
             .error(
                 Path::NONE,
                 format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
@@ -261,32 +291,44 @@ pub(super) fn unmanaged_data(view: &View, state: &ClusterState<'_>, problems: &m
     }
 }
 
-pub(super) fn changed_machines(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn changed_machines(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if view.connection_changed || !view.joining.is_empty() {
-        check_machines(state, &view.known, problems);
+        check_machines(state, &view.known, diagnostics);
     }
 }
 
-pub(super) fn machines(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    check_machines(state, &view.known, problems);
+pub(super) fn machines(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    check_machines(state, &view.known, diagnostics);
 }
 
-pub(super) fn reissued_root(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn reissued_root(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let before = view.before.as_ref();
-    if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
-        problems.push(problem);
+    if let Some(diagnostic) = before.and_then(|before| reissued(before, &view.desired)) {
+        diagnostics.push(diagnostic);
     }
 }
 
-pub(super) fn planned_rotation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn planned_rotation(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if view.desired.change.former_issuer.is_some() {
-        warn(state, problems);
+        warn(state, diagnostics);
     }
 }
 
-pub(super) fn unfinished_rotation(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn unfinished_rotation(
+    _: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if is_ahead(state) {
-        problems
+        diagnostics
             .error(
                 Config::ISSUER,
                 "The cluster has an unfinished CA rotation",
@@ -301,53 +343,57 @@ pub(super) fn unfinished_rotation(_: &View, state: &ClusterState<'_>, problems: 
     }
 }
 
-pub(super) fn directories(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    data_directories::check_ancestors(state, problems);
+pub(super) fn directories(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    data_directories::check_ancestors(state, diagnostics);
 }
 
-pub(super) fn debian_package(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
-    data_directories::warn_of_package(state, problems);
+pub(super) fn debian_package(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    data_directories::warn_of_package(state, diagnostics);
 }
 
-pub(super) fn disks(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
-    data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), problems);
+pub(super) fn disks(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
+    data_directories::admit(&with_answers(view, view.answers.disks.as_ref()), diagnostics);
 }
 
-pub(super) fn quota(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn quota(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some(before) = &view.before {
-        check_quota(before, &with_answers(view, view.answers.sizes.as_ref()), problems);
+        check_quota(before, &with_answers(view, view.answers.sizes.as_ref()), diagnostics);
     }
 }
 
-pub(super) fn new_user(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn new_user(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let before = view.before.as_ref();
     if before.is_some_and(|before| before.user != view.desired.user) {
-        check_user(&with_answers(view, view.answers.access.as_ref()), problems);
+        check_user(&with_answers(view, view.answers.access.as_ref()), diagnostics);
     }
 }
 
-pub(super) fn any_host_is_observed(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn any_host_is_observed(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     if !view.stores_settings_only && !view.has_new_machine() {
-        check_any_host_observed(state, problems);
+        check_any_host_observed(state, diagnostics);
     }
 }
 
-pub(super) fn health(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn health(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !state.is_gone() {
-        symptoms::warn(view, problems);
-        migration::warn(state, problems);
-        takeover::report(state, problems);
+        symptoms::warn(view, diagnostics);
+        migration::warn(state, diagnostics);
+        takeover::report(state, diagnostics);
     }
 }
 
-pub(super) fn registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn registration(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some(registered) = &view.answers.registered {
-        check_name(state, view.own_id(), registered, problems);
+        check_name(state, view.own_id(), registered, diagnostics);
     }
 }
 
 /// Reports a host that runs a different cluster with the same name.
-pub(super) fn other_cluster(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn other_cluster(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let owner = |key| Some((key, state.host(key)?.owner.as_ref()?));
     let owners = || state.observed_nodes().filter_map(owner);
@@ -366,7 +412,7 @@ pub(super) fn other_cluster(_: &View, state: &ClusterState<'_>, problems: &mut P
         "Remove this resource from the state and import the cluster that is on the hosts."
             .to_owned()
     };
-    problems
+    diagnostics
         .error(
             Path::NONE,
             format!("Another cluster {} is on {host}", desired.name),

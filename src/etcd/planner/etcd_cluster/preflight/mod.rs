@@ -9,7 +9,7 @@ mod checks;
 pub(crate) mod hosts;
 pub(crate) mod new_cluster;
 
-use model::Problems;
+use model::Diagnostics;
 
 use self::{
     access::{announcement, password_only},
@@ -29,14 +29,14 @@ use crate::{
 pub type View = on_hosts::View<Desired>;
 
 /// Runs the checks of a stage and returns their errors and warnings.
-pub(crate) fn check(stage: Stage, view: &View) -> Problems {
+pub(crate) fn check(stage: Stage, view: &View) -> Diagnostics {
     let cluster = &ClusterState::new(&view.desired, &view.observed);
-    check::run_with(CHECKS, stage, |find, problems| {
-        find(view, cluster, problems);
+    check::run_with(CHECKS, stage, |find, diagnostics| {
+        find(view, cluster, diagnostics);
     })
 }
 
-type Find = fn(&View, &ClusterState<'_>, &mut Problems);
+type Find = fn(&View, &ClusterState<'_>, &mut Diagnostics);
 
 const fn row(stages: &'static [Stage], find: Find) -> Row<Find> {
     Row { stages, find }
@@ -117,8 +117,8 @@ mod tests {
         let facts = observed(&configured);
         let mut view = View::of(configured, facts);
         change(&mut view);
-        let problems = check(stage, &view).0.into_iter();
-        problems.map(|problem| problem.summary).collect()
+        let diagnostics = check(stage, &view).0.into_iter();
+        diagnostics.map(|diagnostic| diagnostic.summary).collect()
     }
 
     #[test]
@@ -140,9 +140,10 @@ mod tests {
             if is_new {
                 view.desired.id.clear();
             }
-            let problems = check(stage, &view).0.into_iter();
-            let mut own = problems.filter(|problem| problem.summary.starts_with("/srv/app on"));
-            own.next().map(|problem| problem.is_error())
+            let diagnostics = check(stage, &view).0.into_iter();
+            let mut own =
+                diagnostics.filter(|diagnostic| diagnostic.summary.starts_with("/srv/app on"));
+            own.next().map(|diagnostic| diagnostic.is_error())
         };
         assert_eq!(found(Stage::PlanCreation, true), Some(true));
         assert_eq!(found(Stage::PlanChange, false), Some(false));

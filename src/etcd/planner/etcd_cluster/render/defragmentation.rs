@@ -62,7 +62,7 @@ pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{config, desired, key, problems, read};
+    use crate::etcd_cluster::fixture::{config, desired, key, read, validate};
 
     #[test]
     fn defragmentation_is_staggered_and_opt_in() {
@@ -78,6 +78,6 @@ mod tests {
         assert_eq!(calendar("1").as_deref(), Some("*-*-* 03:00:00 UTC"));
         assert_eq!(calendar("3").as_deref(), Some("*-*-* 03:12:00 UTC"));
         config.defragmentation_hour = 24.into();
-        assert_eq!(problems(&config)[0].summary, "Invalid hour");
+        assert_eq!(validate(&config)[0].summary, "Invalid hour");
     }
 }

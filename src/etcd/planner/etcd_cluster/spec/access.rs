@@ -1,7 +1,7 @@
 //! Who has access to a cluster. The TLS options, the plan's announcements and the table in
 //! `docs/security.md` derive from it.
 
-use model::Problem;
+use model::Diagnostic;
 
 use super::{ClientNames, Spec, config::Config, trust::Trust};
 
@@ -157,10 +157,10 @@ impl AccessPolicy {
     }
 
     /// The warning about a combination of settings that is unsafe or has no effect.
-    pub(crate) fn flaw(self) -> Option<Problem> {
+    pub(crate) fn flaw(self) -> Option<Diagnostic> {
         match self.admission {
             Admission::Password if self.checks_revocation => Some(
-                Problem::warning(
+                Diagnostic::warning(
                     "certificate_revocation has no effect on password-only clients",
                     "Members do not ask for certificates, so a revoked client can still log in.",
                 )
@@ -168,7 +168,7 @@ impl AccessPolicy {
                 .at(Config::CERTIFICATE_REVOCATION),
             ),
             Admission::WholeCa if self.are_members_root => Some(
-                Problem::warning(
+                Diagnostic::warning(
                     "Other clusters of the CA can administer this cluster",
                     "Members accept every certificate of the CA. The members of any cluster with \
                      admin_user are root here too, and its clients get the roles of the user with \

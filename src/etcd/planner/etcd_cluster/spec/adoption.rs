@@ -1,6 +1,6 @@
 //! Settings for taking over a cluster that another tool created.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use super::config::{Config, CredentialFiles};
 use crate::name::NodeKey;
@@ -30,11 +30,11 @@ impl Adoption {
         converge: Option<&str>,
         retire: &[String],
         takes_over: bool,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Self {
         if let Some(other) = converge.filter(|word| *word != "now") {
             let detail = format!("converge is {other:?}. Set it to \"now\", or omit it.");
-            problems.error(Config::CONVERGE, "Invalid value", detail);
+            diagnostics.error(Config::CONVERGE, "Invalid value", detail);
         }
         let mut retired = Vec::new();
         for entry in retire {
@@ -46,14 +46,14 @@ impl Adoption {
                     "{entry:?} does not start with a node key. Use the format that the plan \
                      shows, such as \"1: etcd-backup.timer\"."
                 );
-                problems.error(Config::RETIRE, "Invalid job", detail);
+                diagnostics.error(Config::RETIRE, "Invalid job", detail);
             }
         }
         for (attribute, is_set) in
             [(Config::CONVERGE, converge.is_some()), (Config::RETIRE, !retire.is_empty())]
         {
             if is_set && !takes_over {
-                problems.warning(
+                diagnostics.warning(
                     attribute,
                     format!("{attribute} has no effect without take_over"),
                     "Remove the attribute.",
@@ -67,7 +67,7 @@ impl Adoption {
     pub(crate) fn read_credentials(
         files: Option<&CredentialFiles>,
         takes_over: bool,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<[String; 2]> {
         const ATTRIBUTE: AttributeName = Config::TAKE_OVER_CREDENTIALS;
         let files = files?;
@@ -83,12 +83,12 @@ impl Adoption {
                     "{name} must be the absolute path of a file on every host, not the file's \
                      content."
                 );
-                problems.error(ATTRIBUTE, "Invalid path", detail);
+                diagnostics.error(ATTRIBUTE, "Invalid path", detail);
             }
         }
         if !takes_over {
             let summary = format!("{ATTRIBUTE} has no effect without take_over");
-            problems.warning(ATTRIBUTE, summary, "Remove the attribute.");
+            diagnostics.warning(ATTRIBUTE, summary, "Remove the attribute.");
         }
         Some(paths)
     }

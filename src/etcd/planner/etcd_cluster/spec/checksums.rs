@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 use semver::Version;
 
 use super::config::Config;
@@ -14,12 +14,12 @@ use crate::release::{
 
 impl Config {
     /// Validates `release_sha256`, if the version is known.
-    pub fn check_pins(&self, archives: &Archives) -> Problems {
-        let mut problems = Problems::new();
+    pub fn check_pins(&self, archives: &Archives) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         if let Some(version) = self.known_version() {
-            check_pins(&self.release_sha256.to_map(), &version, archives, &mut problems);
+            check_pins(&self.release_sha256.to_map(), &version, archives, &mut diagnostics);
         }
-        problems
+        diagnostics
     }
 
     /// Replaces checksums that came from a mirror with those that the provider now knows.
@@ -52,12 +52,12 @@ fn check_pins(
     pins: &BTreeMap<String, String>,
     version: &Version,
     archives: &Archives,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     for (architecture, pin) in pins {
         let place = Config::RELEASE_SHA256.key(architecture);
         let Some(release) = release(version, architecture) else {
-            problems.error(
+            diagnostics.error(
                 place,
                 "Unknown architecture",
                 format!(
@@ -70,12 +70,12 @@ fn check_pins(
         if !is_sha256(pin) {
             let detail = format!("\"{pin}\" is not a SHA-256 checksum. Use 64 hexadecimal digits.");
             let hint = formats::digest::fingerprint(pin).map(|pin| format!("Write \"{pin}\"."));
-            problems.error(place, "Invalid SHA-256", detail).hint(hint.unwrap_or_default());
+            diagnostics.error(place, "Invalid SHA-256", detail).hint(hint.unwrap_or_default());
         } else if let Some(known) = archives.known(&release)
             && !known.sha256.eq_ignore_ascii_case(pin)
         {
             let file = release.file_name();
-            problems
+            diagnostics
                 .error(
                     place,
                     "Checksum differs from the known SHA-256",
@@ -117,9 +117,9 @@ mod tests {
         let reported = |architecture: &str, pin: &str, version: Version| {
             let pins = BTreeMap::from([(architecture.to_owned(), pin.to_owned())]);
             let archives = Archives::trusting("").expect("no pins");
-            let mut problems = Problems::default();
-            check_pins(&pins, &version, &archives, &mut problems);
-            let summaries = problems.0.into_iter().map(|problem| problem.summary);
+            let mut diagnostics = Diagnostics::default();
+            check_pins(&pins, &version, &archives, &mut diagnostics);
+            let summaries = diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary);
             let corrected = corrected(pins.clone(), &version, &archives) != pins;
             (summaries.collect::<Vec<_>>().join("; "), corrected)
         };

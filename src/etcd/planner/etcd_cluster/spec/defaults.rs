@@ -1,6 +1,6 @@
 //! Plans the attributes that the provider chooses if the user omits them.
 
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 
 use super::config::Config;
 use crate::{
@@ -42,12 +42,12 @@ impl Config {
 
     /// Says which version a new cluster gets if this configuration sets none. One that adopts or
     /// joins members has to match their version instead, which other checks report.
-    pub fn check_default_version(&self) -> Problems {
-        let mut problems = Problems::new();
+    pub fn check_default_version(&self) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
         if self.version.is_null() && !self.take_over.is_true() && self.join_endpoints.is_null() {
             let (default, latest) = (version::default_version(), version::latest_version());
             // Without the cluster's name, the CLI merges the warnings about several clusters.
-            problems
+            diagnostics
                 .warning(
                     Self::VERSION,
                     format!("A new cluster without version gets etcd {default}"),
@@ -58,7 +58,7 @@ impl Config {
                      \"{default}\" to confirm the default."
                 ));
         }
-        problems
+        diagnostics
     }
 
     /// Whether a new restore may be triggered, so that the plan must select a backup again.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use super::{Spec, config::Config};
 use crate::{
@@ -64,7 +64,7 @@ impl Directories {
     }
 
     /// The configured directories, or their defaults.
-    pub(super) fn read(config: &Config, problems: &mut Problems) -> Self {
+    pub(super) fn read(config: &Config, diagnostics: &mut Diagnostics) -> Self {
         let default = Self::default();
         let read = Self {
             bin: config.bin_dir.cloned().unwrap_or(default.bin),
@@ -87,7 +87,7 @@ impl Directories {
             } else {
                 continue;
             };
-            problems.error(attribute, "Invalid directory", detail);
+            diagnostics.error(attribute, "Invalid directory", detail);
         }
         read
     }
@@ -170,14 +170,14 @@ mod tests {
             ("/a b", false, true),
             ("etcd", false, true),
         ] {
-            let mut problems = Problems::default();
+            let mut diagnostics = Diagnostics::default();
             let config = Config {
                 config_dir: path.into(),
                 take_over: takes_over.into(),
                 ..Config::default()
             };
-            Directories::read(&config, &mut problems);
-            assert_eq!(problems.has_errors(), is_refused, "{path}");
+            Directories::read(&config, &mut diagnostics);
+            assert_eq!(diagnostics.has_errors(), is_refused, "{path}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 use serde::{Deserialize, Serialize};
 
 use super::config::Config;
@@ -36,7 +36,11 @@ impl Default for Disks {
 
 impl Disks {
     /// Reads `data_dir` and `wal_dir`.
-    pub(crate) fn read(data: Option<&str>, wal: Option<&str>, problems: &mut Problems) -> Self {
+    pub(crate) fn read(
+        data: Option<&str>,
+        wal: Option<&str>,
+        diagnostics: &mut Diagnostics,
+    ) -> Self {
         let disks =
             Self { data: data.unwrap_or(names::HOME).to_owned(), wal: wal.map(str::to_owned) };
         for (attribute, path) in disks.by_attribute() {
@@ -53,7 +57,7 @@ impl Disks {
             };
             let advice = Some(paths::spelling(path)).filter(|advice| !advice.is_empty());
             let advice = advice.as_deref().unwrap_or(" Use a path such as \"/srv/etcd\".");
-            problems.error(attribute, "Invalid directory", format!("{path:?} {why}.{advice}"));
+            diagnostics.error(attribute, "Invalid directory", format!("{path:?} {why}.{advice}"));
         }
         disks
     }
@@ -151,9 +155,9 @@ mod tests {
     #[test]
     fn directory_must_be_a_simple_persistent_path() {
         let is_taken = |path| {
-            let mut problems = Problems::default();
-            Disks::read(None, Some(path), &mut problems);
-            !problems.has_errors()
+            let mut diagnostics = Diagnostics::default();
+            Disks::read(None, Some(path), &mut diagnostics);
+            !diagnostics.has_errors()
         };
         for path in ["/srv/etcd", "/mnt/nvme0.1/wal_a-b", "/etcd", "/var/lib/etcd"] {
             assert!(is_taken(path), "{path}");

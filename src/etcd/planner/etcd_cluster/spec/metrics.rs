@@ -1,6 +1,6 @@
 //! Where a member serves its metrics.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::config::Config;
 use crate::config::{address, node::Node};
@@ -18,12 +18,12 @@ pub enum MetricsAddress {
 }
 
 impl MetricsAddress {
-    pub(crate) fn read(text: Option<&str>, has_port: bool, problems: &mut Problems) -> Self {
+    pub(crate) fn read(text: Option<&str>, has_port: bool, diagnostics: &mut Diagnostics) -> Self {
         let Some(text) = text else {
             return Self::default();
         };
         if !has_port {
-            problems.error(
+            diagnostics.error(
                 Config::METRICS_ADDRESS,
                 "metrics_address requires metrics_port",
                 "Metrics are served only if a port is set. Set metrics_port, for example to 2381.",
@@ -34,7 +34,7 @@ impl MetricsAddress {
             "node" => Self::Node,
             "all" => Self::All,
             _ => {
-                problems.error(
+                diagnostics.error(
                     Config::METRICS_ADDRESS,
                     "Invalid metrics address",
                     format!(
@@ -65,7 +65,7 @@ impl MetricsAddress {
 #[cfg(test)]
 mod tests {
     use crate::etcd_cluster::{
-        fixture::{config, key, problems, read},
+        fixture::{config, key, read, validate},
         render::files::effective,
         spec::config::Config,
     };
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn refuses_an_address_without_a_port_and_unknown_values() {
-        let reported = |config: &Config| problems(config).remove(0).summary;
+        let reported = |config: &Config| validate(config).remove(0).summary;
         let alone = Config { metrics_port: model::Attr::Null, ..metrics("node") };
         assert_eq!(reported(&alone), "metrics_address requires metrics_port");
         assert_eq!(reported(&metrics("0.0.0.0")), "Invalid metrics address");

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use formats::endpoint::{Endpoint, has_scheme};
-use model::Problems;
+use model::Diagnostics;
 use planning::config::endpoint::check_base;
 
 use super::config::Config;
@@ -40,12 +40,12 @@ impl Migration {
 }
 
 /// Validates `join_endpoints`.
-pub(super) fn check_endpoints(endpoints: &[String], problems: &mut Problems) {
+pub(super) fn check_endpoints(endpoints: &[String], diagnostics: &mut Diagnostics) {
     for url in endpoints.iter().filter(|url| scheme(url).is_some()) {
-        check_base(Config::JOIN_ENDPOINTS, url, problems);
+        check_base(Config::JOIN_ENDPOINTS, url, diagnostics);
     }
     let mut invalid = |detail: String| {
-        problems.error(Config::JOIN_ENDPOINTS, "Invalid join_endpoints", detail);
+        diagnostics.error(Config::JOIN_ENDPOINTS, "Invalid join_endpoints", detail);
     };
     if endpoints.is_empty() {
         invalid("The list is empty. Set it to one client URL for each old member.".to_owned());

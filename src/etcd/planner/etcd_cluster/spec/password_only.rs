@@ -1,6 +1,6 @@
 //! What `password_only_clients` requires of the rest of the configuration (ADR 25).
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 use semver::Version;
 
 use crate::{
@@ -11,12 +11,12 @@ use crate::{
 pub(crate) const ATTRIBUTE: AttributeName = Config::PASSWORD_ONLY_CLIENTS;
 
 /// Reports each unmet requirement as an error.
-pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
+pub(super) fn is_valid(spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
     if !spec.is_password_only {
         return true;
     }
     let mut refuse = |summary: &str, cause: &str, hint: &str| {
-        problems.error(ATTRIBUTE, format!("{ATTRIBUTE} {summary}"), cause).hint(hint);
+        diagnostics.error(ATTRIBUTE, format!("{ATTRIBUTE} {summary}"), cause).hint(hint);
     };
     if !spec.is_root() {
         refuse(
@@ -71,5 +71,5 @@ pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
             );
         }
     }
-    !problems.has_errors()
+    !diagnostics.has_errors()
 }

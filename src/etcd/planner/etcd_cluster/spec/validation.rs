@@ -4,7 +4,7 @@ use formats::{
     etcd::quorum::Quorum,
     pki::role::{is_scope, may_have},
 };
-use model::{AttributeName, Path, Problems};
+use model::{AttributeName, Diagnostics, Path};
 use semver::Version;
 
 use crate::{
@@ -39,57 +39,57 @@ impl Spec {
         issuer: Issuer,
         trusted_roots: Roots,
         archives: &Archives,
-        problems: &mut Problems,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Self> {
-        let name = read_name(&config.common.name.or_default(), problems);
-        let version = read_version(config.version.as_deref(), problems);
+        let name = read_name(&config.common.name.or_default(), diagnostics);
+        let version = read_version(config.version.as_deref(), diagnostics);
         if config.common.nodes.is_empty() {
-            problems.error(
+            diagnostics.error(
                 Common::NODES,
                 "No nodes",
                 "A cluster needs at least one node. Add an entry to nodes.",
             );
         }
-        let nodes = node::resolve(&config.common.nodes, problems);
+        let nodes = node::resolve(&config.common.nodes, diagnostics);
         let server_sans = config.server_sans.to_vec();
-        node::check_sans(&Config::SERVER_SANS.into(), &server_sans, problems);
+        node::check_sans(&Config::SERVER_SANS.into(), &server_sans, diagnostics);
         if let Some(name) = &name {
-            check_roles(name, config, problems);
+            check_roles(name, config, diagnostics);
         }
-        check_member_count(config.common.nodes.len(), problems);
-        let client_port = port(Config::CLIENT_PORT, config.client_port.cloned(), 2379, problems);
-        let peer_port = port(Config::PEER_PORT, config.peer_port.cloned(), 2380, problems);
+        check_member_count(config.common.nodes.len(), diagnostics);
+        let client_port = port(Config::CLIENT_PORT, config.client_port.cloned(), 2379, diagnostics);
+        let peer_port = port(Config::PEER_PORT, config.peer_port.cloned(), 2380, diagnostics);
         let metrics_port = config
             .metrics_port
             .cloned()
-            .and_then(|number| port(Config::METRICS_PORT, Some(number), 0, problems));
+            .and_then(|number| port(Config::METRICS_PORT, Some(number), 0, diagnostics));
         let metrics_address = MetricsAddress::read(
             config.metrics_address.as_deref(),
             !config.metrics_port.is_null(),
-            problems,
+            diagnostics,
         );
-        let migration = read_migration(config, problems);
+        let migration = read_migration(config, diagnostics);
         let plaintext_port = migration.plaintext_client_port;
         check_distinct_ports(
             config,
             [client_port, peer_port, metrics_port, plaintext_port],
-            problems,
+            diagnostics,
         );
         let options =
-            version.as_ref().map(|version| Options::read(&config.options, version, problems));
-        let defragmentation_hour = read_hour(config.defragmentation_hour.cloned(), problems);
-        let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
-        let directories = Directories::read(config, problems);
-        let disks = read_disks(config, problems);
-        check_scope(config, problems);
-        check_domain(config.certificate_domain.as_deref(), problems);
-        check_admin_user(config.admin_user.as_deref(), problems);
-        let adoption = read_adoption(config, problems);
-        let (is_password_only, client_names) = read_admission(config, problems);
+            version.as_ref().map(|version| Options::read(&config.options, version, diagnostics));
+        let defragmentation_hour = read_hour(config.defragmentation_hour.cloned(), diagnostics);
+        let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), diagnostics);
+        let directories = Directories::read(config, diagnostics);
+        let disks = read_disks(config, diagnostics);
+        check_scope(config, diagnostics);
+        check_domain(config.certificate_domain.as_deref(), diagnostics);
+        check_admin_user(config.admin_user.as_deref(), diagnostics);
+        let adoption = read_adoption(config, diagnostics);
+        let (is_password_only, client_names) = read_admission(config, diagnostics);
         let user = config.user.cloned().unwrap_or_else(|| names::GROUP.to_owned());
-        check_user(&user, problems);
-        trusted_roots.check(&issuer, problems);
-        if problems.has_errors() {
+        check_user(&user, diagnostics);
+        trusted_roots.check(&issuer, diagnostics);
+        if diagnostics.has_errors() {
             return None;
         }
         Some(Self {
@@ -133,14 +133,14 @@ impl Spec {
             migration,
             record: String::new(),
         })
-        .filter(|spec| is_access_valid(config, spec, problems))
+        .filter(|spec| is_access_valid(config, spec, diagnostics))
     }
 }
 
-fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
+fn read_name(name: &str, diagnostics: &mut Diagnostics) -> Option<Name> {
     Name::parse(name)
         .map_err(|error| {
-            problems.error(
+            diagnostics.error(
                 Common::NAME,
                 "Invalid name",
                 format!(
@@ -151,9 +151,9 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
         .ok()
 }
 
-fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
+fn check_admin_user(name: Option<&str>, diagnostics: &mut Diagnostics) {
     if let Some(name) = name.filter(|name| *name != formats::pki::role::ROOT_USER) {
-        problems
+        diagnostics
             .error(
                 Config::ADMIN_USER,
                 "Invalid admin_user",
@@ -171,7 +171,7 @@ fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
 }
 
 /// Refuses SANs that would grant access to another cluster.
-fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
+fn check_roles(cluster: &Name, config: &Config, diagnostics: &mut Diagnostics) {
     let of_nodes = config.common.nodes.iter().map(|(key, node)| {
         let place = Common::NODES.key(key).member(Config::SERVER_SANS);
         (place, &node.server_sans)
@@ -180,7 +180,7 @@ fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
     let all = std::iter::once((Path::from(Config::SERVER_SANS), &shared)).chain(of_nodes);
     for (place, sans) in all {
         for san in sans.iter().filter(|san| !may_have(cluster.as_str(), san)) {
-            problems.error(
+            diagnostics.error(
                 place.clone(),
                 "Reserved name in server_sans",
                 format!(
@@ -193,7 +193,7 @@ fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
     }
 }
 
-fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> {
+fn read_version(text: Option<&str>, diagnostics: &mut Diagnostics) -> Option<Version> {
     let Some(text) = text else {
         return Some(version::default_version());
     };
@@ -201,7 +201,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
     let parsed = Version::parse(text).ok();
     let Some(parsed) = parsed.filter(|parsed| version::plain(text).as_ref() == Some(parsed)) else {
         let proposal = version::plain(text).unwrap_or_else(version::default_version);
-        problems.error(
+        diagnostics.error(
             Config::VERSION,
             "Invalid version",
             format!("\"{text}\" is not a valid etcd version. Use \"{proposal}\"."),
@@ -209,7 +209,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
         return None;
     };
     let Some(line) = version::line(&parsed) else {
-        problems.error(
+        diagnostics.error(
             Config::VERSION,
             "Unsupported version",
             format!(
@@ -221,7 +221,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
         return None;
     };
     if parsed.patch > line.newest {
-        problems.warning(
+        diagnostics.warning(
             Config::VERSION,
             "Version is newer than this provider",
             format!(
@@ -234,7 +234,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
         );
     }
     if parsed.patch < line.floor {
-        problems.warning(
+        diagnostics.warning(
             Config::VERSION,
             "Version has known vulnerabilities",
             format!(
@@ -248,9 +248,9 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
 
 const MAX_MEMBERS: usize = 9;
 
-fn check_member_count(nodes: usize, problems: &mut Problems) {
+fn check_member_count(nodes: usize, diagnostics: &mut Diagnostics) {
     if nodes > 0 && nodes.is_multiple_of(2) {
-        problems.warning(
+        diagnostics.warning(
             Common::NODES,
             "Even number of members",
             format!(
@@ -262,7 +262,7 @@ fn check_member_count(nodes: usize, problems: &mut Problems) {
         );
     }
     if nodes > MAX_MEMBERS {
-        problems.error(
+        diagnostics.error(
             Common::NODES,
             "Too many members",
             format!(
@@ -271,7 +271,7 @@ fn check_member_count(nodes: usize, problems: &mut Problems) {
             ),
         );
     } else if nodes > 7 {
-        problems.warning(
+        diagnostics.warning(
             Common::NODES,
             "More than seven members",
             "Every write must be replicated to a majority of the members, so larger clusters are \
@@ -284,14 +284,14 @@ fn port(
     attribute: AttributeName,
     number: Option<i64>,
     default: u16,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> Option<u16> {
     let Some(number) = number else {
         return Some(default);
     };
     let port = u16::try_from(number).ok().filter(|port| *port > 0);
     if port.is_none() {
-        problems.error(
+        diagnostics.error(
             attribute,
             "Invalid port",
             format!("{number} is not a valid port. Use a number from 1 to 65535."),
@@ -302,7 +302,7 @@ fn port(
 
 /// Refuses duplicates among the effective client, peer, metrics and plaintext ports (in that
 /// order). The error points to the last attribute that the user set.
-fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut Problems) {
+fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], diagnostics: &mut Diagnostics) {
     let named = [
         (Config::CLIENT_PORT, &config.client_port),
         (Config::PEER_PORT, &config.peer_port),
@@ -314,7 +314,7 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut
         let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
         if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
             let place = if written.known().is_some() { name } else { other };
-            problems.error(
+            diagnostics.error(
                 *place,
                 "Ports must differ",
                 format!("{other} and {name} are both {port}."),
@@ -323,23 +323,23 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut
     }
 }
 
-fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
+fn read_disks(config: &Config, diagnostics: &mut Diagnostics) -> Disks {
     if config.take_over.is_true() && !config.wal_dir.is_null() {
-        problems.error(
+        diagnostics.error(
             Config::WAL_DIR,
             "wal_dir cannot be set together with take_over",
             "A member that is taken over keeps its write-ahead log in its data directory. Set \
              wal_dir after you have removed take_over.",
         );
     }
-    Disks::read(config.data_dir.as_deref(), config.wal_dir.as_deref(), problems)
+    Disks::read(config.data_dir.as_deref(), config.wal_dir.as_deref(), diagnostics)
 }
 
 /// Validates `defragmentation_hour`.
-fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
+fn read_hour(hour: Option<i64>, diagnostics: &mut Diagnostics) -> Option<u8> {
     let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
     if let Some(hour) = hour.filter(|_| read.is_none()) {
-        problems.error(
+        diagnostics.error(
             Config::DEFRAGMENTATION_HOUR,
             "Invalid hour",
             format!("{hour} is not a valid hour. Use a number from 0 to 23."),
@@ -350,10 +350,10 @@ fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
 
 /// Validates the scope, because an import reads it from the hosts and it is rendered into files
 /// there.
-fn check_scope(config: &Config, problems: &mut Problems) {
+fn check_scope(config: &Config, diagnostics: &mut Diagnostics) {
     let scope = config.certificate_scope.as_deref();
     if let Some(scope) = scope.filter(|scope| !is_scope(scope)) {
-        problems.error(
+        diagnostics.error(
             Config::CERTIFICATE_SCOPE,
             "Invalid certificate scope",
             format!(
@@ -365,13 +365,13 @@ fn check_scope(config: &Config, problems: &mut Problems) {
     }
 }
 
-fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
+fn read_migration(config: &Config, diagnostics: &mut Diagnostics) -> Migration {
     let (endpoints, joins) = (config.join_endpoints.to_vec(), !config.join_endpoints.is_null());
     if joins {
-        check_endpoints(&endpoints, problems);
+        check_endpoints(&endpoints, diagnostics);
     } else if config.clients_moved.is_true() {
         let summary = "clients_moved has no effect without join_endpoints";
-        problems.warning(Config::CLIENTS_MOVED, summary, "Remove the attribute.");
+        diagnostics.warning(Config::CLIENTS_MOVED, summary, "Remove the attribute.");
     }
     let migration = Migration {
         endpoints,
@@ -379,7 +379,7 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
         plaintext_client_port: config
             .plaintext_client_port
             .cloned()
-            .and_then(|number| port(Config::PLAINTEXT_CLIENT_PORT, Some(number), 0, problems)),
+            .and_then(|number| port(Config::PLAINTEXT_CLIENT_PORT, Some(number), 0, diagnostics)),
     };
     let is_unfinished = migration.joins() && !migration.are_clients_moved;
     // Both depend on the names that such members do not check.
@@ -391,7 +391,7 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
         (Config::DEFRAGMENTATION_HOUR, !config.defragmentation_hour.is_null() && checks_no_names),
     ];
     for (attribute, _) in conflicts.into_iter().filter(|(_, is_set)| *is_set) {
-        problems.error(
+        diagnostics.error(
             attribute,
             format!("{attribute} cannot be set together with join_endpoints"),
             format!("Remove {attribute} for the duration of the migration."),
@@ -401,7 +401,7 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
 }
 
 /// Whether clients need only a password, and which certificates are admitted otherwise.
-fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::ClientNames) {
+fn read_admission(config: &Config, diagnostics: &mut Diagnostics) -> (bool, super::ClientNames) {
     use super::ClientNames::{Any, Verified};
 
     let Some(named) = config.client_admission.as_deref() else {
@@ -413,7 +413,7 @@ fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::Cli
         (Config::VERIFY_CLIENT_NAME, &config.verify_client_name),
     ] {
         if !value.is_null() {
-            problems.error(
+            diagnostics.error(
                 alias,
                 format!("{alias} cannot be set together with client_admission"),
                 format!("Remove {alias}."),
@@ -421,7 +421,7 @@ fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::Cli
         }
     }
     if !["cluster", "ca", "password"].contains(&named) {
-        problems.error(
+        diagnostics.error(
             Config::CLIENT_ADMISSION,
             "Invalid client_admission",
             format!("Use \"cluster\", \"ca\" or \"password\" instead of {named:?}."),
@@ -432,7 +432,7 @@ fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::Cli
 
 /// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted
 /// the others, so their plans warn.
-fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> bool {
+fn is_access_valid(config: &Config, spec: &Spec, diagnostics: &mut Diagnostics) -> bool {
     if let Some(flaw) = spec.access().flaw().filter(|_| !config.client_admission.is_null()) {
         let alias = if spec.is_password_only {
             "password_only_clients = true"
@@ -443,24 +443,24 @@ fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> boo
             "{} To accept this combination, replace client_admission with {alias}.",
             flaw.hint
         );
-        problems.error(Config::CLIENT_ADMISSION, flaw.summary, flaw.cause).hint(hint);
+        diagnostics.error(Config::CLIENT_ADMISSION, flaw.summary, flaw.cause).hint(hint);
         return false;
     }
-    password_only::is_valid(spec, problems)
+    password_only::is_valid(spec, diagnostics)
 }
 
-fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
+fn read_adoption(config: &Config, diagnostics: &mut Diagnostics) -> Adoption {
     let sets_gateway =
         config.options.extra_options.entries().any(|(name, _)| name.ends_with(GATEWAY));
     if config.http_gateway.is_true() && config.take_over.is_true() {
-        problems.error(
+        diagnostics.error(
             Config::HTTP_GATEWAY,
             "http_gateway cannot be set together with take_over",
             "Adopted members keep their gateway. To keep it afterwards, set http_gateway in the \
              apply that removes take_over.",
         );
     } else if config.http_gateway.is_true() && sets_gateway {
-        problems.error(
+        diagnostics.error(
             Config::HTTP_GATEWAY,
             "Duplicate option",
             format!("http_gateway sets {GATEWAY}. Remove it from extra_options."),
@@ -471,22 +471,22 @@ fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
         credentials: Adoption::read_credentials(
             config.take_over_credentials.known(),
             config.take_over.is_true(),
-            problems,
+            diagnostics,
         ),
         keeps_gateway: config.take_over.is_true() && !sets_gateway,
         ..Adoption::read(
             config.converge.as_deref(),
             &config.retire.to_vec(),
             config.take_over.is_true(),
-            problems,
+            diagnostics,
         )
     }
 }
 
 /// Rejects invalid user names and root.
-pub(crate) fn check_user(user: &str, problems: &mut Problems) {
+pub(crate) fn check_user(user: &str, diagnostics: &mut Diagnostics) {
     if !system_user::is_name(user) {
-        problems.error(
+        diagnostics.error(
             Config::USER,
             "Invalid user",
             format!(
@@ -496,7 +496,7 @@ pub(crate) fn check_user(user: &str, problems: &mut Problems) {
             ),
         );
     } else if user == "root" {
-        problems.error(Config::USER, "Members do not run as root", system_user::ROOT_RISK);
+        diagnostics.error(Config::USER, "Members do not run as root", system_user::ROOT_RISK);
     }
 }
 

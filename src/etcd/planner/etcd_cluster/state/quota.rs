@@ -1,6 +1,6 @@
 //! The database size and its quota.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{change::Desired, state::cluster::ClusterState},
@@ -11,7 +11,11 @@ use crate::{
 pub const NEARLY_FULL_PERCENT: u64 = 80;
 
 /// Rejects a quota that a database already exceeds: the member would start, but refuse all writes.
-pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_quota(
+    before: &Desired,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     let quota = state.desired.quota_bytes();
     if quota >= before.quota_bytes() {
         return;
@@ -21,7 +25,7 @@ pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: 
         (size >= quota).then_some((key, size))
     });
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
-        problems
+        diagnostics
             .error(
                 attribute_of("quota-backend-bytes"),
                 "Database exceeds the new quota",
@@ -59,9 +63,9 @@ mod tests {
         let error = |quota: u64| {
             let mut after = before.clone();
             after.options.set("quota-backend-bytes", quota.to_string());
-            let mut problems = Problems::default();
-            check_quota(&before, &ClusterState::new(&after, &facts), &mut problems);
-            problems.0.into_iter().map(|problem| problem.detail()).next()
+            let mut diagnostics = Diagnostics::default();
+            check_quota(&before, &ClusterState::new(&after, &facts), &mut diagnostics);
+            diagnostics.0.into_iter().map(|diagnostic| diagnostic.detail()).next()
         };
         assert_eq!(error(64 << 20), None);
         let error = error(4 << 20).expect("refused");

@@ -1,7 +1,7 @@
 //! Preflight checks and warnings for a takeover.
 
 use formats::pki::role::Role;
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use semver::Version;
 
 use crate::{
@@ -68,7 +68,7 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
 }
 
 /// Refuses unsupported members and partial clusters, and reports what will change for each member.
-pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
@@ -83,20 +83,20 @@ pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, problems: &mut 
                 .or_else(|| unit_conflict(desired, key, host, &origin))
                 .or_else(|| obstacle(desired, host, &origin))
                 .or_else(|| other_file_system(desired, key, host, &origin)),
-            Err(Problem { cause: why, hint, .. }) => Some((why, hint)),
+            Err(Diagnostic { cause: why, hint, .. }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
-            report_refusal(desired, key, &why, &hint, problems);
+            report_refusal(desired, key, &why, &hint, diagnostics);
         }
     }
-    if !problems.has_errors() {
-        check_all_members_listed(state, problems);
+    if !diagnostics.has_errors() {
+        check_all_members_listed(state, diagnostics);
     }
-    if !problems.has_errors() && desired.converges() {
-        check_side_effects(state, problems);
+    if !diagnostics.has_errors() && desired.converges() {
+        check_side_effects(state, diagnostics);
     }
-    if !problems.has_errors() {
-        report(state, problems);
+    if !diagnostics.has_errors() {
+        report(state, diagnostics);
     }
 }
 
@@ -105,11 +105,11 @@ pub(crate) fn check(_: &View<Desired>, state: &ClusterState<'_>, problems: &mut 
 pub(crate) fn check_change(
     view: &View<Desired>,
     state: &ClusterState<'_>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let Some(before) = &view.before else { return };
     let desired = state.desired;
-    server_names::warn(before, state, problems);
+    server_names::warn(before, state, diagnostics);
     if before.nodes.keys().all(|key| state.origin(key).is_none()) {
         return;
     }
@@ -125,7 +125,7 @@ pub(crate) fn check_change(
         (Config::RESTORE, desired.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} cannot change while another tool manages members"),
@@ -133,7 +133,7 @@ pub(crate) fn check_change(
             )
             .hint("First apply converge = \"now\" on its own, then make this change.");
     }
-    if problems.has_errors() || !desired.converges() || !state.is_adopted() {
+    if diagnostics.has_errors() || !desired.converges() || !state.is_adopted() {
         return;
     }
     // The previous tool may have changed the members since the adoption.
@@ -144,7 +144,7 @@ pub(crate) fn check_change(
         // A member that is merely down is reported as unhealthy.
         let runs_etcd = host.processes.as_ref().is_some_and(|all| !all.is_empty());
         let refusal = Origin::find(desired, key, host).err().filter(|_| runs_etcd);
-        let refusal = refusal.map(|Problem { cause: why, hint, .. }| (why, hint));
+        let refusal = refusal.map(|Diagnostic { cause: why, hint, .. }| (why, hint));
         // The helper queries the member with the copies. The apply renews them, and stops no member
         // before it has an answer.
         let awaits_copies = state.member(key).is_none() && !stale_copies(state, key).is_empty();
@@ -152,25 +152,25 @@ pub(crate) fn check_change(
         let refusal =
             refusal.or_else(|| obstacle(desired, host, &origin).filter(|_| !awaits_copies));
         if let Some((why, hint)) = refusal {
-            report_refusal(desired, key, &why, &hint, problems);
+            report_refusal(desired, key, &why, &hint, diagnostics);
         }
     }
-    check_all_members_listed(state, problems);
-    check_side_effects(state, problems);
+    check_all_members_listed(state, diagnostics);
+    check_side_effects(state, diagnostics);
 }
 
 /// Refuses to converge members if neighbouring services or clients would be harmed.
-fn check_side_effects(state: &ClusterState<'_>, problems: &mut Problems) {
+fn check_side_effects(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut lost = Losses::new();
     for member in unconverged::members(state) {
         let (key, unit) = (member.key, &member.origin.unit);
-        port_conflict::refuse_enabled(state, key, Some(unit), problems);
+        port_conflict::refuse_enabled(state, key, Some(unit), diagnostics);
         if let Some(process) = member.process {
-            dependents::refuse(state.desired, key, process, problems);
+            dependents::refuse(state.desired, key, process, diagnostics);
         }
         lost.extend(member.losses);
     }
-    losses::refuse(state.desired, &lost, problems);
+    losses::refuse(state.desired, &lost, diagnostics);
 }
 
 /// Detects a certificate or key of the previous tool at a path that this provider writes.
@@ -215,10 +215,10 @@ fn report_refusal(
     key: &NodeKey,
     why: &str,
     hint: &str,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let host = &desired.nodes[key].host;
-    problems
+    diagnostics
         .error(
             NODES.key(key.as_str()),
             format!("The etcd member on {host} cannot be taken over"),
@@ -323,10 +323,10 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
 }
 
 /// Refuses a partial takeover, which would leave some members under the previous tool.
-fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
+fn check_all_members_listed(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let others: Vec<String> = state.unknown_members().into_iter().map(label).collect();
     if !others.is_empty() {
-        problems
+        diagnostics
             .error(
                 NODES,
                 "The cluster has members that are not in nodes",
@@ -341,7 +341,7 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
                  member remove`.",
             );
     } else if state.desired.nodes.len() == 2 {
-        problems
+        diagnostics
             .error(
                 NODES,
                 "A cluster of two members cannot be taken over",
@@ -362,7 +362,7 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
                 "Remove its node, and declare that cluster separately.",
             ),
         };
-        problems
+        diagnostics
             .error(
                 NODES.key(key.as_str()),
                 format!("The etcd member on {} cannot be taken over with the others", node.host),
@@ -408,11 +408,11 @@ pub(crate) fn expiring_certificates(state: &ClusterState<'_>) -> Option<Symptom>
 }
 
 /// Refuses changes that are impossible while members use the certificates of the previous tool.
-pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let place = Config::TAKE_OVER;
     if prior.trust != Trust::Kept {
         if desired.trust == Trust::Kept {
-            problems
+            diagnostics
                 .error(
                     place,
                     "This provider already manages the cluster",
@@ -425,7 +425,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     }
     let name = &prior.name;
     if desired.trust == Trust::Kept {
-        refuse_while_adopted(prior, desired, problems);
+        refuse_while_adopted(prior, desired, diagnostics);
         return;
     }
     let others = [
@@ -436,7 +436,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     ];
     let hint = "First apply the removal of take_over on its own, then make this change. Nothing \
                 was changed.";
-    problems.reject_combined_changes("take_over", hint, others);
+    diagnostics.reject_combined_changes("take_over", hint, others);
     let (cause, hint) = match desired.client_names {
         ClientNames::Verified => (
             "After this apply, members accept only certificates from that CA that have the \
@@ -453,14 +453,14 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     };
     let summary =
         format!("Members of {name} will switch to certificates from {}", desired.issuer.name);
-    problems.warning(place, summary, cause).hint(hint);
+    diagnostics.warning(place, summary, cause).hint(hint);
 }
 
 /// Refuses the changes that need new certificates while `take_over` stays set.
-fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+fn refuse_while_adopted(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let name = &prior.name;
     if prior.issuer.name != desired.issuer.name {
-        problems
+        diagnostics
             .error(
                 Config::ISSUER,
                 "The CA cannot change while take_over is set",
@@ -481,7 +481,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
         .into_iter()
         .filter(|(_, changes)| *changes)
     {
-        problems
+        diagnostics
             .error(
                 attribute,
                 "The user and addresses cannot change while take_over is set",
@@ -495,7 +495,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
         before.is_none_or(|before| !Meaning::of_nodes(before, node).stays)
     });
     if let Some((key, _)) = joins {
-        problems
+        diagnostics
             .error(
                 NODES.key(key.as_str()),
                 "A member cannot be added while take_over is set",

@@ -1,6 +1,6 @@
 //! The client certificate with which the provider queries a member of the previous tool.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{
     etcd_cluster::{
@@ -144,7 +144,7 @@ pub(super) fn hint(origin: &Origin) -> String {
 pub(crate) fn check_new_credentials(
     before: &Desired,
     state: &ClusterState<'_>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let named = state.desired.adoption.credentials.as_ref();
     let Some([certificate, _]) = named.filter(|_| named != before.adoption.credentials.as_ref())
@@ -152,7 +152,7 @@ pub(crate) fn check_new_credentials(
         return;
     };
     if !state.is_adopted() {
-        problems.warning(
+        diagnostics.warning(
             ATTRIBUTE,
             format!("{ATTRIBUTE} has no effect after converging"),
             "The provider keeps using the certificate that it copied when it adopted the members.",
@@ -162,7 +162,7 @@ pub(crate) fn check_new_credentials(
     for key in state.nodes() {
         let etcd = state.response(key);
         if let Some(etcd) = etcd.filter(|etcd| !Credentials::were_accepted(etcd)) {
-            problems
+            diagnostics
                 .error(
                     ATTRIBUTE,
                     format!("{} cannot be queried with {certificate}", state.desired.label(key)),

@@ -1,7 +1,7 @@
 //! Services that systemd would stop together with the unit of the previous tool.
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -27,13 +27,18 @@ pub(super) fn list(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<S
 }
 
 /// Refuses to converge a member that has dependent units.
-pub(super) fn refuse(desired: &Desired, key: &NodeKey, process: &Process, problems: &mut Problems) {
+pub(super) fn refuse(
+    desired: &Desired,
+    key: &NodeKey,
+    process: &Process,
+    diagnostics: &mut Diagnostics,
+) {
     let dependents = list(desired, key, process);
     if dependents.is_empty() {
         return;
     }
     let (host, unit) = (&desired.nodes[key].host, names::unit(&desired.name, key));
-    problems
+    diagnostics
         .error(
             NODES.key(key.as_str()),
             format!("Converging would stop other services on {host}"),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use formats::endpoint::{Endpoint, has_scheme};
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     config::{address, node::Node},
@@ -49,8 +49,8 @@ const PEER_URLS: &str = "initial-advertise-peer-urls";
 /// etcd's default, which the Debian and RPM packages keep.
 const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
-fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Problem> {
-    Err(Problem::refusal(why.into(), hint.into()))
+fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Diagnostic> {
+    Err(Diagnostic::refusal(why.into(), hint.into()))
 }
 
 impl Origin {
@@ -58,7 +58,7 @@ impl Origin {
     ///
     /// # Errors
     /// The member is not running there, or runs in a way that cannot be taken over.
-    pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Problem> {
+    pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Diagnostic> {
         let node = &desired.nodes[key];
         let url = desired.peer_url(node);
         let processes = host.processes.as_deref().unwrap_or_default();
@@ -80,7 +80,7 @@ impl Origin {
         node: &Node,
         process: &Process,
         options: &Values,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, Diagnostic> {
         check_process(process, options)?;
         let url = desired.client_url(node);
         let advertises =
@@ -149,8 +149,8 @@ impl Origin {
 }
 
 /// Explains why no process on a host has a peer URL.
-fn not_found(url: &str, processes: &[Process]) -> Problem {
-    let refusal = |why: String, hint: &str| Problem::refusal(why, hint.to_owned());
+fn not_found(url: &str, processes: &[Process]) -> Diagnostic {
+    let refusal = |why: String, hint: &str| Diagnostic::refusal(why, hint.to_owned());
     let (mut others, mut unreadable) = (Vec::new(), None);
     for process in processes {
         match read_options(process) {
@@ -190,7 +190,7 @@ fn not_found(url: &str, processes: &[Process]) -> Problem {
 }
 
 /// Refuses a member whose process the provider could not stop, or whose data it could not reuse.
-fn check_process(process: &Process, options: &Values) -> Result<(), Problem> {
+fn check_process(process: &Process, options: &Values) -> Result<(), Diagnostic> {
     if process.is_contained {
         let by = if options.values().any(|value| value.starts_with("/etc/kubernetes/")) {
             "the member runs as a static pod, which the kubelet would restart"

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use formats::endpoint::Endpoint;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
@@ -112,13 +112,13 @@ fn parse(url: &str) -> Option<(&str, SocketAddr)> {
 }
 
 /// Refuses losses that the configuration does not acknowledge.
-pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems) {
+pub(super) fn refuse(desired: &Desired, losses: &Losses, diagnostics: &mut Diagnostics) {
     let open = losses.iter().filter(|(entry, _)| !desired.adoption.accepted_losses.contains(entry));
     let lines: Vec<String> = open.map(|(_, description)| format!("  - {description}")).collect();
     if lines.is_empty() {
         return;
     }
-    problems
+    diagnostics
         .error(
             Config::ACCEPT_LOSSES,
             format!("Converging cluster {} would break clients", desired.name),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
@@ -20,15 +20,15 @@ use crate::{
 };
 
 /// Reports the differences as warnings, so that the plan stays empty.
-pub(crate) fn report(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn report(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if state.desired.trust == Trust::Kept {
-        members(state, problems);
-        v2_keys(state, problems);
-        jobs(state, problems);
+        members(state, diagnostics);
+        v2_keys(state, diagnostics);
+        jobs(state, diagnostics);
     }
 }
 
-fn members(state: &ClusterState<'_>, problems: &mut Problems) {
+fn members(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let (name, issuer) = (&desired.name, &desired.issuer.name);
     let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
@@ -70,7 +70,7 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
                  result, {accepted}"
             );
             let hint = "Do not share that CA with untrusted clusters.";
-            problems
+            diagnostics
                 .warning(
                     Config::TAKE_OVER,
                     format!("Cluster {name} does not check names in certificates"),
@@ -103,7 +103,7 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
         );
         format!("Members of {name} still run as the previous tool configured them")
     };
-    problems.warning(Config::TAKE_OVER, summary, lines.join("\n"));
+    diagnostics.warning(Config::TAKE_OVER, summary, lines.join("\n"));
 }
 
 /// Describes what happens to a member's unit, data and files.
@@ -133,10 +133,10 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
 
 /// They are reported even if the v2 API is disabled, because it can be enabled again until the
 /// members converge.
-fn v2_keys(state: &ClusterState<'_>, problems: &mut Problems) {
+fn v2_keys(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut processes = unconverged::members(state).into_iter().filter_map(|found| found.process);
     if processes.any(|process| process.has_v2_keys) {
-        problems
+        diagnostics
             .warning(
                 Config::TAKE_OVER,
                 format!("Cluster {} stores keys of the v2 API", state.desired.name),
@@ -150,7 +150,7 @@ fn v2_keys(state: &ClusterState<'_>, problems: &mut Problems) {
     }
 }
 
-fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
+fn jobs(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut lines = Vec::new();
     for key in state.nodes() {
         let jobs = state.host(key).into_iter().flat_map(|host| &host.jobs);
@@ -164,7 +164,7 @@ fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
         );
         let hint = "To disable a job, copy its line into retire = [...]. Keep a backup job until \
                     an etcd_backup_schedule replaces it.";
-        problems
+        diagnostics
             .warning(
                 Config::TAKE_OVER,
                 format!("Other tools run jobs on the hosts of {}", state.desired.name),

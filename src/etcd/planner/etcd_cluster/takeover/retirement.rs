@@ -1,6 +1,6 @@
 //! Warns before `retire` leaves a cluster or its CA without backups.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::etcd_cluster::{
     spec::{config::Config, trust::Trust},
@@ -9,9 +9,9 @@ use crate::etcd_cluster::{
 
 /// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that
 /// remain prove nothing, because a host does not record which cluster a job serves.
-pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    warn_of_ca_backup(state, problems);
+    warn_of_ca_backup(state, diagnostics);
     let (mut retired, mut remaining) = (Vec::new(), Vec::new());
     for key in state.nodes() {
         let Some(host) = state.host(key) else {
@@ -35,7 +35,7 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Probl
         let jobs = remaining.join(", ");
         ("a", format!("These backup jobs remain, but may serve other clusters: {jobs}."))
     };
-    problems
+    diagnostics
         .warning(
             Config::RETIRE,
             format!("Cluster {}: retire disables {which} backup job", desired.name),
@@ -47,7 +47,7 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Probl
         .hint("Apply an etcd_backup_schedule first, and retire the job in a later apply.");
 }
 
-fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
+fn warn_of_ca_backup(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let hosts = || state.nodes().filter_map(|key| Some((key, state.host(key)?)));
     let jobs =
@@ -60,7 +60,7 @@ fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
         && !retired.is_empty()
         && !hosts().any(|(_, host)| host.has_ca_schedule)
     {
-        problems
+        diagnostics
             .warning(
                 Config::RETIRE,
                 format!("Cluster {}: retire disables the backups of a CA", desired.name),
@@ -97,9 +97,9 @@ mod tests {
                     .map(|node| (key(node), "backup.timer".to_owned()))
                     .collect::<Vec<_>>();
             });
-            let mut problems = Problems::default();
-            warn_of_last_backup(&ClusterState::new(&desired, &facts), &mut problems);
-            problems.0.pop().map(|problem| problem.detail()).unwrap_or_default()
+            let mut diagnostics = Diagnostics::default();
+            warn_of_last_backup(&ClusterState::new(&desired, &facts), &mut diagnostics);
+            diagnostics.0.pop().map(|diagnostic| diagnostic.detail()).unwrap_or_default()
         };
         assert!(warns(&["1", "2"], false).contains("No other backup job"));
         assert!(warns(&["1"], false).contains("may serve other clusters: \"2: backup.timer\""));
@@ -116,11 +116,11 @@ mod tests {
             next.adoption.retired = vec![(key("1"), "ca-backup.timer".to_owned())];
         });
         for has_ca_schedule in [false, true] {
-            let (host, mut problems) = (host_mut(&mut facts, "1"), Problems::default());
+            let (host, mut diagnostics) = (host_mut(&mut facts, "1"), Diagnostics::default());
             host.ca_backup_jobs = vec!["ca-backup.timer".to_owned()];
             (host.has_backup_schedule, host.has_ca_schedule) = (true, has_ca_schedule);
-            warn_of_last_backup(&ClusterState::new(&adopted, &facts), &mut problems);
-            assert_eq!(problems.0.is_empty(), has_ca_schedule);
+            warn_of_last_backup(&ClusterState::new(&adopted, &facts), &mut diagnostics);
+            assert_eq!(diagnostics.0.is_empty(), has_ca_schedule);
         }
     }
 }

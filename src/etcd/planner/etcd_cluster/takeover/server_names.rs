@@ -1,7 +1,7 @@
 //! Names that clients can no longer verify when the members switch to new server certificates.
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::etcd_cluster::{
     change::Desired,
@@ -14,7 +14,7 @@ use crate::etcd_cluster::{
 };
 
 /// Warns in the plan that removes `take_over`.
-pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     if before.trust != Trust::Kept || desired.trust == Trust::Kept {
         return;
@@ -31,7 +31,7 @@ pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
     };
     let lines: Vec<String> = state.nodes().filter_map(of_node).collect();
     if !lines.is_empty() {
-        problems
+        diagnostics
             .warning(
                 Config::SERVER_SANS,
                 format!(
@@ -72,11 +72,11 @@ mod tests {
         let stem = trust::stem(&after.name, &key("1"), Role::Server);
         host.certificates.insert(format!("{stem}.crt"), current);
         let observed = Observed::of([(key("1"), Fact::Known(host))].into());
-        let mut problems = Problems::default();
-        warn(&before, &ClusterState::new(&before, &observed), &mut problems);
-        assert!(problems.0.is_empty());
-        warn(&before, &ClusterState::new(&after, &observed), &mut problems);
-        let detail = &problems.0[0].detail();
+        let mut diagnostics = Diagnostics::default();
+        warn(&before, &ClusterState::new(&before, &observed), &mut diagnostics);
+        assert!(diagnostics.0.is_empty());
+        warn(&before, &ClusterState::new(&after, &observed), &mut diagnostics);
+        let detail = &diagnostics.0[0].detail();
         assert!(detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"), "{detail}");
     }
 }

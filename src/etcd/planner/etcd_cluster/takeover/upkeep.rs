@@ -2,7 +2,7 @@
 //! previous tool.
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
@@ -89,7 +89,7 @@ pub(crate) fn stale_copies(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Strin
 
 /// Refuses to restore a lost copy if an original is missing, because `KeepCertificates` copies all
 /// of them.
-pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_originals(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
@@ -117,7 +117,7 @@ pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems)
         } else {
             " Alternatively, remove take_over, which gives all members certificates from issuer."
         };
-        problems
+        diagnostics
             .error(
                 Config::TAKE_OVER,
                 format!("A lost certificate cannot be restored on {}", desired.label(key)),

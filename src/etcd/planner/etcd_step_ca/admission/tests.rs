@@ -1,4 +1,4 @@
-use model::Problem;
+use model::Diagnostic;
 
 use super::*;
 use crate::{
@@ -7,13 +7,13 @@ use crate::{
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
-    let mut problems = Problems::default();
-    admit(&read(&config()), observed, id, &mut problems);
-    let line = |problem: Problem| {
-        let kind = if problem.is_error() { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
+    let mut diagnostics = Diagnostics::default();
+    admit(&read(&config()), observed, id, &mut diagnostics);
+    let line = |diagnostic: Diagnostic| {
+        let kind = if diagnostic.is_error() { "error" } else { "warning" };
+        format!("{kind} {}: {}", diagnostic.path.dotted(), diagnostic.summary)
     };
-    problems.0.into_iter().map(line).collect()
+    diagnostics.0.into_iter().map(line).collect()
 }
 
 fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
@@ -77,10 +77,10 @@ fn refuses_a_name_under_which_others_trust_another_ca() {
     for (pin, is_refused) in [(None, false), (Some("f0f0"), false), (Some("a1a1"), true)] {
         let (restore, pinned_root) = (Some("latest".to_owned()), pin.map(str::to_owned));
         let desired = Desired { restore, pinned_root, root_fingerprint: None, ..read(&config()) };
-        let (mut surviving, mut problems) = (bare(), Problems::default());
+        let (mut surviving, mut diagnostics) = (bare(), Diagnostics::default());
         trusting(&mut surviving, "f0f0");
-        admit(&desired, &observation_of(surviving), None, &mut problems);
-        assert_eq!(problems.has_errors(), is_refused, "{pin:?}");
+        admit(&desired, &observation_of(surviving), None, &mut diagnostics);
+        assert_eq!(diagnostics.has_errors(), is_refused, "{pin:?}");
     }
     // A resumed creation already has its root.
     let desired = read(&config());
@@ -114,9 +114,9 @@ fn a_restore_without_the_state_explains_how_to_remove_a_former_copy() {
         let [restore, root_fingerprint, pinned_root] = settings.map(|text| text.map(str::to_owned));
         let desired =
             Desired { id: String::new(), restore, root_fingerprint, pinned_root, ..former.clone() };
-        let mut problems = Problems::default();
-        admit(&desired, &observation_of(host(&former)), None, &mut problems);
+        let mut diagnostics = Diagnostics::default();
+        admit(&desired, &observation_of(host(&former)), None, &mut diagnostics);
         let command = format!("leave etcd_step_ca/main {} as-of 0 --forgotten", former.id);
-        assert_eq!(problems.0[0].hint.contains(&command), is_offered);
+        assert_eq!(diagnostics.0[0].hint.contains(&command), is_offered);
     }
 }

@@ -1,15 +1,15 @@
 use super::*;
-use crate::etcd_step_ca::fixture::{config, problems, read};
+use crate::etcd_step_ca::fixture::{config, read, validate};
 
 /// The attribute path and summary of each problem after `change` has edited the configuration.
 fn check(change: impl Fn(&mut Config)) -> Vec<String> {
     let mut config = config();
     change(&mut config);
-    problems(&config)
+    validate(&config)
         .into_iter()
-        .map(|problem| {
-            assert!(problem.is_error(), "{problem:?}");
-            format!("{}: {}", problem.path.dotted(), problem.summary)
+        .map(|diagnostic| {
+            assert!(diagnostic.is_error(), "{diagnostic:?}");
+            format!("{}: {}", diagnostic.path.dotted(), diagnostic.summary)
         })
         .collect()
 }

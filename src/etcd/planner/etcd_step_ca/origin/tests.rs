@@ -2,7 +2,7 @@ use super::*;
 use crate::{
     etcd_step_ca::{
         Config, Desired, View,
-        fixture::{bare, config, describe_plan, host, observation_of, problems_with, read_with},
+        fixture::{bare, config, describe_plan, host, observation_of, read_with, validate_with},
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     observation::facts::{CertificateFact, HostFacts},
@@ -61,13 +61,13 @@ fn from_files() -> Parsed {
 
 fn invalid(change: impl Fn(&mut Certificates)) -> Vec<String> {
     let (config, certificates) = signed(change);
-    let found = problems_with(&config, &certificates).into_iter();
-    found.map(|problem| problem.summary).collect()
+    let found = validate_with(&config, &certificates).into_iter();
+    found.map(|diagnostic| diagnostic.summary).collect()
 }
 
 fn summaries(stage: Stage, view: &View) -> Vec<String> {
     let found = Desired::check(stage, view).0.into_iter();
-    found.map(|problem| problem.summary).collect()
+    found.map(|diagnostic| diagnostic.summary).collect()
 }
 
 fn changed(before: &Parsed, after: &Parsed) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! The takeover of a step-ca that another tool runs (`docs/adr/0026-adopted-ca.md`).
 
 use formats::pki::ca::Part;
-use model::Problems;
+use model::Diagnostics;
 
 use super::{config::Config, desired::Desired, names};
 use crate::{
@@ -39,7 +39,7 @@ pub(super) fn unit_to_retire<'a>(desired: &'a Desired, host: &HostFacts) -> Opti
 }
 
 /// Checks the CA that a creation takes over, and reports what its clients will notice.
-pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_creation(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let found = view.observed.host(&desired.active).and_then(previous);
     let (Some(unit), Some(found)) = (&desired.previous_unit, found) else {
@@ -65,7 +65,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
         None
     };
     if let Some((attribute, why, hint)) = refusal {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("The CA on {label} cannot be taken over"),
@@ -74,8 +74,8 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
             .hint(hint);
         return;
     }
-    check_standbys(view, &found.root_fingerprint, problems);
-    problems.warning(
+    check_standbys(view, &found.root_fingerprint, diagnostics);
+    diagnostics.warning(
         Config::TAKE_OVER_UNIT,
         format!("CA {} takes over {unit} on {label}", desired.name),
         effects(desired, unit, found),
@@ -112,17 +112,17 @@ fn effects(desired: &Desired, unit: &str, found: &PreviousCa) -> String {
 }
 
 /// Checks the standbys that a change adds.
-pub(super) fn check_joining(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_joining(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     if let Some(root) = view.desired.root_fingerprint.as_ref().filter(|_| !view.joining.is_empty())
     {
-        check_standbys(view, root, problems);
+        check_standbys(view, root, diagnostics);
     }
 }
 
 /// etcd-ansible initializes a separate CA on each standby, and replaces it only when it replicates
 /// the keys. Such a CA is harmless while it is disabled. If it is in service, it may have clients
 /// of its own.
-fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
+fn check_standbys(view: &View<Desired>, root: &str, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let Some(unit) = &desired.previous_unit else {
         return;
@@ -133,7 +133,7 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
         };
         let is_same = previous(host).is_some_and(|found| found.root_fingerprint == root);
         if !is_same && is_in_service(unit, host) {
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key, NodeConfig::HOST),
                     format!("{unit} on {} runs a different CA", desired.label(key)),
@@ -149,7 +149,7 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
 }
 
 /// Refuses a takeover by an existing CA, and warns when the previous provisioners are removed.
-pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
+pub(super) fn check_change(view: &View<Desired>, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else {
         return;
     };
@@ -157,14 +157,14 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
     let mut cas = hosts.filter_map(|host| host.ca.as_ref());
     let was_adopted = cas.any(|ca| ca.parts.contains_key(Part::Previous.key()));
     match (&before.previous_unit, &view.desired.previous_unit) {
-        (None, Some(_)) if !was_adopted => problems
+        (None, Some(_)) if !was_adopted => diagnostics
             .error(
                 Config::TAKE_OVER_UNIT,
                 "take_over_unit applies only to a new CA",
                 "It would replace the root that the members trust. Nothing was changed.",
             )
             .hint("Create a second CA with this attribute, and rotate the clusters to it."),
-        (Some(unit), None) => problems
+        (Some(unit), None) => diagnostics
             .warning(
                 Config::TAKE_OVER_UNIT,
                 format!(

@@ -5,7 +5,7 @@ use super::*;
 use crate::{
     etcd_step_ca::{
         Config, Observed,
-        fixture::{bare, config, describe_plan, host, observation_of, pair, problems, read, two},
+        fixture::{bare, config, describe_plan, host, observation_of, pair, read, two, validate},
     },
     fixture::running,
     host::rendered_file::sha256,
@@ -41,8 +41,8 @@ fn with_previous(mut host: HostFacts, root: &[u8]) -> HostFacts {
 /// The attributes with errors in the plan of a creation.
 fn errors(config: &Config, observed: Observed) -> Vec<String> {
     let found = Desired::check(Stage::PlanCreation, &View::of(read(config), observed)).0;
-    let errors = found.into_iter().filter(model::Problem::is_error);
-    errors.map(|problem| problem.path.dotted()).collect()
+    let errors = found.into_iter().filter(model::Diagnostic::is_error);
+    errors.map(|diagnostic| diagnostic.path.dotted()).collect()
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn validates_the_unit_without_a_host() {
     let place = |edit: fn(&mut Config)| {
         let mut config = adopting(config());
         edit(&mut config);
-        problems(&config)[0].path.dotted()
+        validate(&config)[0].path.dotted()
     };
     assert_eq!(place(|config| config.instance = Attr::Null), "instance");
     assert_eq!(place(|config| config.take_over_unit = "step-ca".into()), "take_over_unit");
@@ -125,7 +125,7 @@ fn only_an_adopted_ca_can_get_the_attribute_later() {
         let mut view = View::of(desired.clone(), observation_of(host.clone()));
         view.before = Some(before.clone());
         let found = Desired::check(Stage::PlanChange, &view).0;
-        found.iter().map(model::Problem::is_error).collect::<Vec<_>>()
+        found.iter().map(model::Diagnostic::is_error).collect::<Vec<_>>()
     };
     let mut host = host(&with);
     assert_eq!(change(&without, &with, &host), [true]);

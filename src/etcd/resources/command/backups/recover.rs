@@ -29,10 +29,10 @@ type Failure = Box<dyn Error>;
 
 pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     let (name, config) = (Name::parse(&arguments.cluster)?, config(arguments)?);
-    let mut problems = point_in_time::check(&config);
-    let settings = config.source.s3.or_default().place.checked(&mut problems);
-    if let Some(problem) = problems.0.iter().find(|problem| problem.is_error()) {
-        return Err(format!("{}: {}", problem.summary, problem.detail()).into());
+    let mut diagnostics = point_in_time::check(&config);
+    let settings = config.source.s3.or_default().place.checked(&mut diagnostics);
+    if let Some(diagnostic) = diagnostics.0.iter().find(|diagnostic| diagnostic.is_error()) {
+        return Err(format!("{}: {}", diagnostic.summary, diagnostic.detail()).into());
     }
     let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
         if let Some(output) = &arguments.output {

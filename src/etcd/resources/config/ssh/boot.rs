@@ -9,7 +9,7 @@ use host::{
     proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
     rpc,
 };
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planner::config::{node::NodeConfig, nodes::NODES, timeouts::Operation};
 use runtime::diagnostics::chain;
 use tokio::time::{Instant, sleep, timeout};
@@ -42,7 +42,7 @@ pub(super) async fn wait(
     nodes: &BTreeMap<String, NodeConfig>,
     limit: Duration,
     operation: Operation,
-) -> Problems {
+) -> Diagnostics {
     let waits = nodes.iter().map(|(key, node)| async move {
         let target = context.target(node).ok()?;
         let mut reason = "it did not answer".to_owned();
@@ -56,9 +56,9 @@ pub(super) async fn wait(
         let summary = format!("Host {} was not ready within {} s", node.host, limit.as_secs());
         let detail = format!("The last check found: {reason}.");
         let hint = format!("If it needs longer to boot, raise timeouts.{operation}.");
-        Some(Problem::warning(summary, detail).with_hint(hint).at(NODES.key(key)))
+        Some(Diagnostic::warning(summary, detail).with_hint(hint).at(NODES.key(key)))
     });
-    let mut diagnostics = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     for warning in join_all(waits).await.into_iter().flatten() {
         diagnostics.push(warning);
     }

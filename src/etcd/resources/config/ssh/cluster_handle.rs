@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 use planner::config::{
     cluster_handle::{ClusterHandle, MemberLogin},
     node::NodeConfig,
@@ -81,11 +81,11 @@ pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
 pub(crate) fn member_nodes(
     logins: &Logins,
     handle: &Attr<ClusterHandle>,
-) -> Result<BTreeMap<String, NodeConfig>, Problems> {
+) -> Result<BTreeMap<String, NodeConfig>, Diagnostics> {
     let members = nodes(handle);
-    let problems = members.check();
-    if problems.has_errors() {
-        return Err(problems);
+    let diagnostics = members.check();
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
     }
     enforce(logins, handle, &members);
     Ok(members.entries)

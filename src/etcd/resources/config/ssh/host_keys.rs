@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attr, Map, Problems};
+use model::{Attr, Diagnostics, Map};
 use planner::config::{
     common::Common,
     node::NodeConfig,
@@ -74,8 +74,8 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Ma
 
 /// An error for each host that presented another key during the refresh, unless the plan replaces
 /// its pin.
-pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Problems {
-    let mut diagnostics = Problems::new();
+pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Diagnostics {
+    let mut diagnostics = Diagnostics::new();
     for (key, old) in &prior.entries {
         let new = planned.get(key);
         let stays =
@@ -111,12 +111,12 @@ mod tests {
 
     fn logins(trusts: bool) -> Logins {
         let ssh = Value::object([("trust_on_first_use", Value::Bool(trusts))]);
-        Logins::read(&model::Model::of(&Value::object([("ssh", ssh)])), &mut Problems::new())
+        Logins::read(&model::Model::of(&Value::object([("ssh", ssh)])), &mut Diagnostics::new())
     }
 
     fn nodes(members: &[(&str, &str)]) -> Nodes {
         let node = Value::object(members.iter().map(|(name, text)| (*name, Value::string(*text))));
-        Nodes::decode(&Value::object([("1", node)]), &mut Problems::new())
+        Nodes::decode(&Value::object([("1", node)]), &mut Diagnostics::new())
     }
 
     fn pins(key: &str) -> Map<String> {

@@ -2,23 +2,23 @@
 
 use std::sync::atomic::Ordering;
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 use planner::config::nodes::Nodes;
 
 use crate::context::Context;
 
 /// Names the hosts that such a plan has not observed. The CLI merges the warnings of all resources.
-pub(super) fn warn(context: &Context, nodes: &Nodes) -> Problems {
+pub(super) fn warn(context: &Context, nodes: &Nodes) -> Diagnostics {
     // Resolving a target may run `ssh -G`.
     if context.has_refreshed.load(Ordering::Relaxed) {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let targets = nodes.values().filter_map(|node| context.logins.known_target(node).ok());
     let hosts: Vec<String> =
         targets.filter(|target| context.is_preview(target)).map(|target| target.host).collect();
-    let mut problems = Problems::new();
+    let mut diagnostics = Diagnostics::new();
     if !hosts.is_empty() {
-        problems
+        diagnostics
             .warning(
                 Path::NONE,
                 "This plan is a preview without SSH credentials",
@@ -35,5 +35,5 @@ pub(super) fn warn(context: &Context, nodes: &Nodes) -> Problems {
                    agent.",
             );
     }
-    problems
+    diagnostics
 }

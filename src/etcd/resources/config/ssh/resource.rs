@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures::future::{BoxFuture, join_all};
-use model::{Attr, Map, Model as _, Problems, Schema, Value, field::Field as _};
+use model::{Attr, Diagnostics, Map, Model as _, Schema, Value, field::Field as _};
 use planner::config::{
     issuer_handle::{IssuerHandle, IssuerNode},
     node::NodeConfig,
@@ -100,7 +100,7 @@ impl WithSsh {
             });
         }
         let context = self.context();
-        let mut diagnostics = Problems::new();
+        let mut diagnostics = Diagnostics::new();
         if let Some(context) = &context {
             self.enforce(&context.logins, &prior);
             self.enforce(&context.logins, &used);
@@ -163,7 +163,7 @@ impl Resource for WithSsh {
         self.inner.identity()
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let mut inner = strip(config.clone());
             Access::edit(&mut inner, |config| {
@@ -180,7 +180,7 @@ impl Resource for WithSsh {
         &self,
         version: i64,
         raw: serde_json::Value,
-    ) -> BoxFuture<'_, Result<Value, Problems>> {
+    ) -> BoxFuture<'_, Result<Value, Diagnostics>> {
         Box::pin(self.inner.upgrade(version, raw))
     }
 
@@ -264,7 +264,7 @@ impl Resource for WithSsh {
         })
     }
 
-    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Problems)> {
+    fn plan_delete(&self, current: Current) -> BoxFuture<'_, (Vec<u8>, Diagnostics)> {
         Box::pin(self.inner.plan_delete(self.enter(current)))
     }
 

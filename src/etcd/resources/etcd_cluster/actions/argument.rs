@@ -4,7 +4,7 @@
 //! current. Core converts the resource to the argument's type, which drops every attribute that the
 //! type does not list.
 
-use model::{Attr, Attribute, AttributeName, Mode, Model, Object, Problem, Problems, Type};
+use model::{Attr, Attribute, AttributeName, Diagnostic, Diagnostics, Mode, Model, Object, Type};
 use planner::{
     backup::RestoreConfig,
     config::{
@@ -68,19 +68,19 @@ fn is_among(names: &[AttributeName], attribute: &Attribute) -> bool {
 }
 
 /// Rejects a value that lacks an attribute that every `etcd_cluster` has.
-pub(super) fn check<M>(cluster: &Attr<M>, lacks: impl FnOnce(&M) -> bool) -> Problems {
+pub(super) fn check<M>(cluster: &Attr<M>, lacks: impl FnOnce(&M) -> bool) -> Diagnostics {
     if !cluster.is_null() && !cluster.known().is_some_and(lacks) {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let detail = "Set cluster to a whole etcd_cluster resource, such as etcd_cluster.k8s, and not \
                   to its cluster attribute.";
-    Problem::error("Invalid cluster reference", detail).at(NAME).into()
+    Diagnostic::error("Invalid cluster reference", detail).at(NAME).into()
 }
 
 /// Points diagnostics at the argument, because the action does not have the attributes of the
 /// resource.
-pub(super) fn blame(diagnostics: &Problems) -> Problems {
-    let mut moved = Problems::new();
+pub(super) fn blame(diagnostics: &Diagnostics) -> Diagnostics {
+    let mut moved = Diagnostics::new();
     for diagnostic in diagnostics.iter() {
         moved.push(diagnostic.clone().at(NAME));
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, Block, Model, Path, Problem, Problems, Schema, Value, field::Field as _};
+use model::{Attr, Block, Diagnostic, Diagnostics, Model, Path, Schema, Value, field::Field as _};
 use planner::{
     config::timeouts::{self, Operation as Timeout},
     etcd_cluster::{Config, Desired, Observed, Operation, View},
@@ -13,7 +13,7 @@ use planner::{
     },
 };
 use runtime::{
-    diagnostics::{self, ToProblem},
+    diagnostics::{self, ToDiagnostic},
     setup::ready,
 };
 use tf_plugin::provider::{Action, Progress};
@@ -115,8 +115,12 @@ impl OperationAction {
     }
 
     /// Observes the cluster, and runs the checks and the forecast of an update.
-    async fn admit(&self, context: &Arc<Context>, cluster: &Config) -> Result<Admitted, Problems> {
-        let mut found = Problems::new();
+    async fn admit(
+        &self,
+        context: &Arc<Context>,
+        cluster: &Config,
+    ) -> Result<Admitted, Diagnostics> {
+        let mut found = Diagnostics::new();
         let read = config::read(cluster, &context.archives, &mut found);
         let before = read.desired.ok_or_else(|| found.errors())?;
         let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
@@ -138,9 +142,9 @@ impl OperationAction {
         }
         let view =
             View { before: Some(before), ..View::of(target.desired.clone(), Observed::of(facts)) };
-        let problems = Desired::check(Stage::Change, &view);
-        if problems.has_errors() {
-            return Err(problems);
+        let diagnostics = Desired::check(Stage::Change, &view);
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
         }
         let forecast = Desired::forecast(&view);
         if !forecast.blocked.is_empty() {
@@ -151,7 +155,7 @@ impl OperationAction {
     }
 
     /// The steps as a paragraph of the plan.
-    async fn forecast(&self, cluster: &Attr<Config>) -> Result<String, Problems> {
+    async fn forecast(&self, cluster: &Attr<Config>) -> Result<String, Diagnostics> {
         let context = ready(&self.shared.get()).ok();
         let known = cluster.known().filter(|_| cluster.is_wholly_known());
         let Some((context, cluster)) = context.zip(known) else {
@@ -170,7 +174,7 @@ impl OperationAction {
         Ok(format!("Steps:\n  - {}", forecast.steps.join("\n  - ")))
     }
 
-    async fn perform(&self, config: Arguments, progress: &Progress) -> Result<(), Problems> {
+    async fn perform(&self, config: Arguments, progress: &Progress) -> Result<(), Diagnostics> {
         let context = ready(&self.shared.get())?;
         let mut cluster = config.cluster.or_default();
         let what = self.title(&cluster);
@@ -180,7 +184,7 @@ impl OperationAction {
         let owner = target.desired.owner();
         let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
             .await
-            .map_err(|error| error.problem(format!("{what} could not start")))?;
+            .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
         let job = Job {
             warnings: &std::sync::Mutex::default(),
             leaving: None,
@@ -202,8 +206,8 @@ impl OperationAction {
 impl Arguments {
     /// Decodes and checks a configuration. Core has not checked the numbers in a cluster that is
     /// written by hand.
-    fn read(config: &Value) -> (Self, Problems) {
-        let mut found = Problems::new();
+    fn read(config: &Value) -> (Self, Diagnostics) {
+        let mut found = Diagnostics::new();
         let read = Self::from_value(config, &mut found);
         found.extend(argument::check(&read.cluster, |cluster| cluster.common.nodes.is_null()));
         (read, argument::blame(&found))
@@ -211,15 +215,15 @@ impl Arguments {
 }
 
 /// Rejects a reissue from an unmanaged CA without its password.
-fn check_password(config: &Arguments) -> Problems {
+fn check_password(config: &Arguments) -> Diagnostics {
     let issuer = config.cluster.member(|cluster| &cluster.issuer);
     let is_unmanaged = issuer.member(|issuer| &issuer.nodes).known().is_some_and(Vec::is_empty);
     if !is_unmanaged || !config.issuer_password.is_null() {
-        return Problems::new();
+        return Diagnostics::new();
     }
     let detail = "The cluster's CA is not managed by this provider, and signs certificates only \
                   with its provisioner password. Set issuer_password in this action.";
-    Problem::error("Missing provisioner password", detail).at(Arguments::ISSUER_PASSWORD).into()
+    Diagnostic::error("Missing provisioner password", detail).at(Arguments::ISSUER_PASSWORD).into()
 }
 
 impl Action for OperationAction {
@@ -248,11 +252,11 @@ impl Action for OperationAction {
         }
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move { Arguments::read(config).1 })
     }
 
-    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let (config, mut found) = Arguments::read(config);
             if self.operation == Operation::ReissueCertificates {
@@ -278,7 +282,7 @@ impl Action for OperationAction {
         })
     }
 
-    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Problems> {
+    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             // A value that was unknown in the plan has not been checked.
             let (config, found) = Arguments::read(&config);
@@ -291,7 +295,7 @@ impl Action for OperationAction {
     }
 }
 
-fn blocked(what: &str, reasons: &[String]) -> Problems {
+fn blocked(what: &str, reasons: &[String]) -> Diagnostics {
     diagnostics::blocked(what, reasons, "Nothing was changed.")
         .with_hint(
             "An action repairs \

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{Attr, Block, Model, Problem, Problems, Schema, Value};
+use model::{Attr, Block, Diagnostic, Diagnostics, Model, Schema, Value};
 use planner::config::cluster_handle::ClusterHandle;
 use runtime::setup::ready;
 use tf_plugin::{
@@ -74,15 +74,15 @@ fn creation(config: &Value) -> Change {
 }
 
 /// Rejects a `node` that the cluster does not have.
-fn check_node(config: &Config) -> Problems {
+fn check_node(config: &Config) -> Diagnostics {
     let members = config.cluster.known().and_then(|cluster| cluster.members.known());
     match config.node.known().zip(members) {
         Some((node, members)) if !members.contains_key(node) => {
             let detail =
                 format!("The cluster has no node \"{node}\". Set node to one of its node keys.");
-            Problem::error("Unknown node", detail).at(Config::NODE).into()
+            Diagnostic::error("Unknown node", detail).at(Config::NODE).into()
         }
-        _ => Problems::new(),
+        _ => Diagnostics::new(),
     }
 }
 
@@ -120,7 +120,7 @@ impl Action for SnapshotAction {
         schema
     }
 
-    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn validate<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let mut found =
                 argument::check(&Arguments::of(config).cluster, |whole| whole.cluster.is_null());
@@ -133,7 +133,7 @@ impl Action for SnapshotAction {
         })
     }
 
-    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Problems> {
+    fn plan<'a>(&'a self, config: &'a Value) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             // Core validates an action only before its references and variables are known.
             let mut found = self.validate(config).await;
@@ -144,7 +144,7 @@ impl Action for SnapshotAction {
         })
     }
 
-    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Problems> {
+    fn invoke<'a>(&'a self, config: Value, progress: &'a Progress) -> BoxFuture<'a, Diagnostics> {
         Box::pin(async move {
             let found = self.plan(&config).await;
             if found.has_errors() {
@@ -163,7 +163,7 @@ impl Action for SnapshotAction {
                 true = stopped => {
                     let detail = "The cluster is unchanged, and the snapshot may not have been \
                                   stored. Invoke the action again to take a new one.";
-                    return Problem::error("The snapshot was canceled", detail).into();
+                    return Diagnostic::error("The snapshot was canceled", detail).into();
                 }
             };
             if let Some(location) = Config::of(&outcome.state).facts.location.known() {

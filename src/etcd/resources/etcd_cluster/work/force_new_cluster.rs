@@ -6,7 +6,7 @@ use host::{
     proto::{CopyDataRequest, control_unit_request::Verb},
     rpc,
 };
-use model::Problem;
+use model::Diagnostic;
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note, names},
     name::NodeKey,
@@ -66,7 +66,7 @@ impl ClusterWork<'_> {
         };
         let label = self.desired.label(key);
         let warning = match self.hosts.call(key, "CopyData", rpc!(copy_data, request)).await {
-            Ok(copy) => Problem::warning(
+            Ok(copy) => Diagnostic::warning(
                 format!("The data of {label} was copied before the recovery"),
                 format!(
                     "Delete the copy once the recovered cluster has a backup:\n  {}",
@@ -74,7 +74,7 @@ impl ClusterWork<'_> {
                 ),
             ),
             Err(error) if error.is_unreachable() => return Err(error),
-            Err(error) => Problem::warning(
+            Err(error) => Diagnostic::warning(
                 format!("The data of {label} was not copied before the recovery"),
                 format!("{} The recovery continued without a copy.", sentence(&error.line())),
             ),

@@ -4,7 +4,7 @@ use host::{
     proto::{EtcdQuery, MemberRequest},
     rpc,
 };
-use model::Problem;
+use model::Diagnostic;
 use planner::{
     etcd_cluster::{Handover, Observed, Route},
     name::NodeKey,
@@ -15,7 +15,7 @@ use super::{ClusterWork, held};
 use crate::{etcd_cluster::observe, remote::requests::ensured};
 
 impl ClusterWork<'_> {
-    pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Problem> {
+    pub(super) fn route(&self, key: &NodeKey) -> Result<Route, Diagnostic> {
         Route::of(self.desired, &held(&self.last), key)
     }
 
@@ -33,7 +33,7 @@ impl ClusterWork<'_> {
     pub(super) async fn hand_over(
         &self,
         member_id: u64,
-        plan: impl FnOnce(&Observed) -> Result<Handover, Problem>,
+        plan: impl FnOnce(&Observed) -> Result<Handover, Diagnostic>,
     ) -> Result<Ensure, HostError> {
         let Handover { leader, successor, route } = plan(&held(&self.last))?;
         for leader in leader {

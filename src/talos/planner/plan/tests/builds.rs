@@ -1,7 +1,7 @@
 //! All destinations of a resource have the same SHA-256, even if the factory rebuilds the image.
 
 use expect_test::expect;
-use model::Problems;
+use model::Diagnostics;
 
 use super::applied;
 use crate::{
@@ -135,7 +135,7 @@ fn a_copy_follows_the_build_of_its_source() {
     let (source, mut world) = applied(&config(), &["resources"]);
     let read_copy = |world: &World| {
         let configured = copy_config(handle(&source, world));
-        Desired::read_copy(&configured, &mut Problems::default()).expect("a copy")
+        Desired::read_copy(&configured, &mut Diagnostics::default()).expect("a copy")
     };
     let first = read_copy(&world);
     let source_record = std::mem::take(&mut world.recorded);

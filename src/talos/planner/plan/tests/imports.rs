@@ -1,6 +1,6 @@
 //! Files that were imported.
 
-use model::Problems;
+use model::Diagnostics;
 
 use super::applied;
 use crate::{
@@ -46,9 +46,9 @@ fn only_the_imported_copies_on_local_storages_are_owned() {
 fn a_configuration_of_another_image_is_refused() {
     let (desired, world) = imported(&["resources"], &["pve01"]);
     let check = |desired: &Desired| {
-        let mut problems = Problems::default();
-        check_imported(desired, &world.observe(desired), &mut problems);
-        lines(&problems.0)
+        let mut diagnostics = Diagnostics::default();
+        check_imported(desired, &world.observe(desired), &mut diagnostics);
+        lines(&diagnostics.0)
     };
     assert_eq!(check(&desired), "");
     let refusal = check(&read(&Config { talos_version: "v1.11.6".into(), ..config() }));

@@ -1,14 +1,14 @@
 //! `local_file`: a copy of the image on the machine that runs the provider.
 
 use expect_test::expect;
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 use planning::fact::Fact;
 
 use super::applied;
 use crate::{
     Config, Desired, ObservedLocalFile, Recorded,
     fixture::{
-        World, bytes, changed, config, copy_config, describe, handle, imager_config, problems, read,
+        World, bytes, changed, config, copy_config, describe, handle, imager_config, read, validate,
     },
     plan_removal,
 };
@@ -114,7 +114,7 @@ fn refuses_paths_that_cannot_hold_a_file() {
         let plan = describe(&desired, &observed);
         assert!(plan.contains("refused at local_file"), "{plan}");
     }
-    let found = ["", "/srv/", "talos.iso"].map(|path| problems(&only_at(path, config())));
+    let found = ["", "/srv/", "talos.iso"].map(|path| validate(&only_at(path, config())));
     expect![[r#"
         E local_file: Invalid path: "" does not end with a file name.
         E local_file: Invalid path: "/srv/" does not end with a file name.
@@ -125,7 +125,7 @@ fn refuses_paths_that_cannot_hold_a_file() {
 fn a_copy_warns_if_its_only_source_is_on_another_machine() {
     let (artifact, world) = applied(&only_at(PATH, imager_config()), &[]);
     let config = copy_config(handle(&artifact, &world));
-    let copy = Desired::read_copy(&config, &mut Problems::default()).expect("a valid copy");
+    let copy = Desired::read_copy(&config, &mut Diagnostics::default()).expect("a valid copy");
     let mut machine = World::new(&[]);
     assert!(machine.describe(&copy).contains("warned at source"));
     machine.local = world.local;

@@ -1,7 +1,7 @@
 //! Factories, the imager, and copies.
 
 use expect_test::expect;
-use model::{Attr, List, Problems};
+use model::{Attr, Diagnostics, List};
 
 use super::{applied, check, installer};
 use crate::{
@@ -180,8 +180,8 @@ fn a_copy_uploads_the_source_image_to_other_nodes() {
     let (source, mut world) = applied(&config(), &["resources"]);
     let given = handle(&source, &world);
     world.recorded = Recorded::default();
-    let mut problems = Problems::default();
-    let copy = Desired::read_copy(&copy_config(given), &mut problems).expect("a copy");
+    let mut diagnostics = Diagnostics::default();
+    let copy = Desired::read_copy(&copy_config(given), &mut diagnostics).expect("a copy");
     expect![[r#"
         fetch the image from the source artifact
         upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04"#]]
@@ -204,7 +204,7 @@ fn a_copy_with_a_known_checksum_skips_the_local_fetch() {
     let mut configured = copy_config(handle(&source, &world));
     world.recorded = Recorded::default();
     target(&mut configured.common, 0).transfer = "download".into();
-    let copy = Desired::read_copy(&configured, &mut Problems::default()).expect("a copy");
+    let copy = Desired::read_copy(&configured, &mut Diagnostics::default()).expect("a copy");
     expect![
         "download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04 directly from the \
          factory"

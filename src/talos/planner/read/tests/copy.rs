@@ -1,7 +1,7 @@
 //! The source of a copy.
 
 use expect_test::{Expect, expect};
-use model::{Attr, Problems};
+use model::{Attr, Diagnostics};
 
 use crate::{
     CopyConfig, Desired, Handle,
@@ -17,10 +17,10 @@ fn a_copy_requires_a_source_with_an_image() {
     let check = |change: fn(&mut Handle), expected: Expect| {
         let mut given = handle(&source, &world);
         change(&mut given);
-        let mut problems = Problems::default();
-        let copy = Desired::read_copy(&copy_config(given), &mut problems);
-        assert_eq!(copy.is_none(), problems.has_errors());
-        expected.assert_eq(&lines(&problems.0));
+        let mut diagnostics = Diagnostics::default();
+        let copy = Desired::read_copy(&copy_config(given), &mut diagnostics);
+        assert_eq!(copy.is_none(), diagnostics.has_errors());
+        expected.assert_eq(&lines(&diagnostics.0));
     };
     check(|_| {}, expect![""]);
     check(
@@ -52,10 +52,10 @@ fn validates_the_attributes_of_a_source() {
     };
     let faults = |source: Handle| {
         let config = CopyConfig { source: source.into(), ..CopyConfig::default() };
-        let mut problems = Problems::default();
-        let desired = Desired::read_copy(&config, &mut problems);
-        assert_eq!(desired.is_none(), problems.has_errors());
-        problems.0.len()
+        let mut diagnostics = Diagnostics::default();
+        let desired = Desired::read_copy(&config, &mut diagnostics);
+        assert_eq!(desired.is_none(), diagnostics.has_errors());
+        diagnostics.0.len()
     };
     assert_eq!(faults(source.clone()), 0);
     let with = |member: Member, value: Attr<String>| {

@@ -3,19 +3,19 @@ mod copy;
 mod destinations;
 
 use expect_test::{Expect, expect};
-use model::{Attr, List, Map, Problems};
+use model::{Attr, Diagnostics, List, Map};
 
 use crate::{
     Config, Desired, FactoryInputs, InstallerConfig,
-    fixture::{changed, config, imager_config, problems, read, target},
+    fixture::{changed, config, imager_config, read, target, validate},
 };
 
 /// Applies `change` to a valid configuration and compares the diagnostics with `expected`.
 fn check(config: Config, change: impl Fn(&mut Config), expected: &Expect) {
-    assert_eq!(problems(&config), "");
+    assert_eq!(validate(&config), "");
     let mut config = config;
     change(&mut config);
-    expected.assert_eq(&problems(&config));
+    expected.assert_eq(&validate(&config));
 }
 
 fn installer(repository: &str, tag: Option<&str>, platform: Option<&str>) -> Attr<InstallerConfig> {
@@ -67,8 +67,8 @@ fn uses_explicit_file_name_and_tag() {
 fn prefers_the_id_that_the_factory_returned() {
     let other = "a".repeat(64);
     let inputs = FactoryInputs { server_id: Some(other.clone()), default_url: None };
-    let desired =
-        Desired::read(&config(), &inputs, &mut Problems::default()).expect("a valid configuration");
+    let desired = Desired::read(&config(), &inputs, &mut Diagnostics::default())
+        .expect("a valid configuration");
     assert_eq!(desired.artifact_id(), other);
     assert!(desired.file_name.contains("-aaaaaaaa."));
 }
@@ -162,14 +162,14 @@ fn warns_if_image_and_installer_platforms_differ() {
         installer: installer("ghcr.io/x/installer", None, Some("metal")),
         ..imager_config()
     };
-    assert_eq!(problems(&chosen), "");
+    assert_eq!(validate(&chosen), "");
     // Before Talos 1.10, all platforms shared one installer.
     let old = Config {
         talos_version: "v1.9.5".into(),
         installer: installer("ghcr.io/x/installer", None, Some("metal")),
         ..config()
     };
-    assert_eq!(problems(&old), "");
+    assert_eq!(validate(&old), "");
 }
 
 #[test]

@@ -35,12 +35,12 @@ fn tuned(members: usize) -> Desired {
 
 /// What the checks report, one line each. The planner's blockers are not among them.
 fn reported(view: &View) -> Vec<String> {
-    let problems = Update::assess_view(view.clone()).problems.0.into_iter();
-    problems
-        .filter(|problem| !problem.summary.ends_with("part of the change is blocked"))
-        .map(|problem| {
-            let kind = if problem.is_error() { "error" } else { "warning" };
-            format!("{kind}: {}", problem.summary)
+    let diagnostics = Update::assess_view(view.clone()).diagnostics.0.into_iter();
+    diagnostics
+        .filter(|diagnostic| !diagnostic.summary.ends_with("part of the change is blocked"))
+        .map(|diagnostic| {
+            let kind = if diagnostic.is_error() { "error" } else { "warning" };
+            format!("{kind}: {}", diagnostic.summary)
         })
         .collect()
 }

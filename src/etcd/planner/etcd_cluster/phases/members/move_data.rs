@@ -107,7 +107,7 @@ mod tests {
         },
         observation::observed::Observed,
     };
-    use model::Problems;
+    use model::Diagnostics;
 
     fn moved(members: usize) -> Desired {
         let disks = Disks { data: "/srv/data".to_owned(), wal: Some("/srv/wal".to_owned()) };
@@ -178,12 +178,13 @@ mod tests {
 
     #[test]
     fn a_directory_of_another_user_and_a_single_member_are_refused() {
-        let (mut facts, mut problems) = (observed(&desired(1)), Problems::default());
+        let (mut facts, mut diagnostics) = (observed(&desired(1)), Diagnostics::default());
         let of_member = data_mut(&mut facts, "1").clone();
         host_mut(&mut facts, "1").files.insert("/srv/wal".to_owned(), of_member);
-        admit(&ClusterState::new(&moved(1), &facts), &mut problems);
-        refuse(&desired(1), &moved(1), false, &mut problems);
-        let places: Vec<_> = problems.0.iter().map(|problem| problem.path.dotted()).collect();
+        admit(&ClusterState::new(&moved(1), &facts), &mut diagnostics);
+        refuse(&desired(1), &moved(1), false, &mut diagnostics);
+        let places: Vec<_> =
+            diagnostics.0.iter().map(|diagnostic| diagnostic.path.dotted()).collect();
         assert_eq!(places, ["wal_dir", "data_dir"]);
     }
 

@@ -198,7 +198,7 @@ mod tests {
         },
         observation::facts::{Fact, HostFacts},
     };
-    use model::Problems;
+    use model::Diagnostics;
 
     fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
         changed_of(3, change)
@@ -325,10 +325,10 @@ mod tests {
             let before = desired(3);
             let mut configured = before.clone();
             change(&mut configured);
-            let mut problems = Problems::default();
-            membership::check(&before, &configured, &mut problems);
-            let mut found = problems.0.into_iter();
-            found.next().map(|problem| problem.summary)
+            let mut diagnostics = Diagnostics::default();
+            membership::check(&before, &configured, &mut diagnostics);
+            let mut found = diagnostics.0.into_iter();
+            found.next().map(|diagnostic| diagnostic.summary)
         };
         let exchange = |configured: &mut Desired, nodes: &[&str]| {
             let others = read(&config(9)).spec.nodes;
@@ -338,11 +338,11 @@ mod tests {
         };
         assert_eq!(check(&|configured| exchange(configured, &["2"])), None);
         let lone = {
-            let (before, mut configured, mut problems) =
-                (desired(1), desired(1), Problems::default());
+            let (before, mut configured, mut diagnostics) =
+                (desired(1), desired(1), Diagnostics::default());
             exchange(&mut configured, &["1"]);
-            membership::check(&before, &configured, &mut problems);
-            problems.0.remove(0).summary
+            membership::check(&before, &configured, &mut diagnostics);
+            diagnostics.0.remove(0).summary
         };
         assert_eq!(lone, "No existing member would remain");
         let two = check(&|configured| exchange(configured, &["2", "3"]));
@@ -390,9 +390,9 @@ mod tests {
             joining: [key("2")].into(),
             ..View::of(configured, observed)
         };
-        let problems = Desired::check(Stage::Change, &view);
-        assert!(problems.has_errors());
-        assert_eq!(problems.0[0].summary, "The new host of node 2 (10.0.1.14) is unreachable");
+        let diagnostics = Desired::check(Stage::Change, &view);
+        assert!(diagnostics.has_errors());
+        assert_eq!(diagnostics.0[0].summary, "The new host of node 2 (10.0.1.14) is unreachable");
     }
 
     #[test]
@@ -474,9 +474,9 @@ mod tests {
             let node = fourth(configured);
             configured.nodes.insert(key("1"), node);
         });
-        let mut problems = Problems::default();
-        membership::check(&desired(1), &configured, &mut problems);
-        assert_eq!(problems.0[0].summary, "No existing member would remain");
+        let mut diagnostics = Diagnostics::default();
+        membership::check(&desired(1), &configured, &mut diagnostics);
+        assert_eq!(diagnostics.0[0].summary, "No existing member would remain");
     }
 
     #[test]

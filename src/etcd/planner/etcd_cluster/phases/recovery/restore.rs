@@ -411,9 +411,10 @@ mod tests {
                 before: Some(before.clone()),
                 ..View::of(desired.succeeding(&before), observed(&before))
             };
-            let mut problems = Desired::check(Stage::PlanChange, &view).0.into_iter();
-            problems
-                .any(|problem| problem.is_error() && problem.detail().contains("--bump-revision"))
+            let mut diagnostics = Desired::check(Stage::PlanChange, &view).0.into_iter();
+            diagnostics.any(|diagnostic| {
+                diagnostic.is_error() && diagnostic.detail().contains("--bump-revision")
+            })
         };
         assert!(is_refused(9, "./snapshot.db", Some("now")));
         assert!(!is_refused(10, "./snapshot.db", Some("now")));

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use model::Problem;
+use model::Diagnostic;
 use semver::Version;
 
 use crate::{
@@ -76,7 +76,7 @@ const LAST_MINOR_READING_V2_LOG: u64 = 6;
 ///
 /// # Errors
 /// The desired version cannot be reached, or not now.
-pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
+pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Diagnostic> {
     let configured = &state.desired.version;
     // The previous tool controls the version of adopted members.
     let keys = state.nodes().filter(|key| state.origin(key).is_none());
@@ -106,7 +106,7 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
     if (highest.minor != configured.minor || lowest.minor != configured.minor)
         && let Some(why) = state.nodes().find_map(|key| why_unobserved(state, key))
     {
-        return Err(Problem::refusal(
+        return Err(Diagnostic::refusal(
             format!("{why}, and the minor version changes only when all members are ready"),
             "bring that host back first.",
         ));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     /// The version path for three members that run these versions.
-    fn path_of(running: [&str; 3], configured: &str) -> Result<Vec<String>, Problem> {
+    fn path_of(running: [&str; 3], configured: &str) -> Result<Vec<String>, Diagnostic> {
         let configured = at_version(&desired(3), &version(configured));
         let mut facts = observed(&configured);
         for (node, running) in ["1", "2", "3"].into_iter().zip(running) {

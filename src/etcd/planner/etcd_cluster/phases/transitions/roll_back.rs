@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::Problem;
+use model::Diagnostic;
 use semver::Version;
 
 use crate::{
@@ -119,7 +119,7 @@ pub(crate) fn roll_back_join(
     desired: &Desired,
     observed: &Observed,
     joining: &BTreeSet<NodeKey>,
-) -> Result<Vec<Step>, Problem> {
+) -> Result<Vec<Step>, Diagnostic> {
     let mut keys = joining.iter();
     let state = ClusterState::new(desired, observed);
     let steps = keys.find_map(|key| remove_learner(&state, key));

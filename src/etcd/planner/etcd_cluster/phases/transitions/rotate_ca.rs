@@ -32,7 +32,7 @@ mod progress;
 
 use std::collections::BTreeSet;
 
-use model::Problem;
+use model::Diagnostic;
 pub(crate) use progress::configurations;
 pub use progress::has_left;
 use progress::{overlap, trusts_only_next, unreachable_nodes};
@@ -116,7 +116,7 @@ fn require_announced_outage(
         && !trusts_only_next(state)
         && state.nodes().any(runs)
     {
-        return Err(Halt::Refused(Problem::refusal(
+        return Err(Halt::Refused(Diagnostic::refusal(
             "the cluster changed since the plan, which announced no outage: too few members have \
              usable certificates to restart them one at a time",
             "run `tofu plan` again, review the new steps, and apply.",
@@ -202,7 +202,7 @@ pub(crate) fn clean_up(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec
 
 /// Refuses to skip an unreachable host whose member is still serving, because the other members
 /// would reject it.
-fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Problem> {
+fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Diagnostic> {
     let remote: BTreeSet<u64> = state
         .hosts()
         .flat_map(|host| &host.healthy_remote_voters | &host.leaderless_remote_voters)
@@ -212,7 +212,7 @@ fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Problem> {
         Standing::Voter(member) | Standing::Learner(member) => remote.contains(&member.id),
         Standing::Absent | Standing::Unknown => false,
     })?;
-    Some(Problem::refusal(
+    Some(Diagnostic::refusal(
         format!(
             "the member on {} is serving, but its host is unreachable from this machine: the \
              other members would reject it",

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use model::Problem;
+use model::Diagnostic;
 use semver::Version;
 
 use crate::{
@@ -124,9 +124,9 @@ pub struct Convergence {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Halt {
     /// An operator has to act.
-    Refused(Problem),
+    Refused(Diagnostic),
     /// The desired etcd version cannot be reached now.
-    NoVersionPath(Problem),
+    NoVersionPath(Diagnostic),
     /// The stage before did not reach all members.
     Blocked(Box<Blocker>),
 }

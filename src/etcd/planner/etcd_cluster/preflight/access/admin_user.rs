@@ -1,20 +1,20 @@
 //! Checks of a change to `admin_user`, the etcd user that the provider, backups and timers
 //! authenticate as.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState},
     observation::facts::Authentication,
 };
 
-pub(crate) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let mut members = before.nodes.keys().filter_map(|key| state.member(key));
     if before.is_root()
         && state.desired.admin_user.is_none()
         && !members.any(|etcd| etcd.authentication == Authentication::Disabled)
     {
-        problems
+        diagnostics
             .error(
                 Config::ADMIN_USER,
                 "admin_user cannot be removed while authentication may be enabled",
@@ -44,9 +44,9 @@ mod tests {
     fn only_root_can_be_the_administrator() {
         let mut config = fixture::config(3);
         config.admin_user = "root".into();
-        assert_eq!(fixture::problems(&config), []);
+        assert_eq!(fixture::validate(&config), []);
         config.admin_user = "patroni".into();
-        assert_eq!(fixture::problems(&config)[0].summary, "Invalid admin_user");
+        assert_eq!(fixture::validate(&config)[0].summary, "Invalid admin_user");
     }
 
     #[test]
@@ -78,9 +78,9 @@ mod tests {
     fn removal_needs_proof_that_authentication_is_disabled() {
         let mut facts = observed(&as_root());
         let is_refused = |facts: &Observed| {
-            let mut problems = Problems::default();
-            check(&as_root(), &ClusterState::new(&desired(3), facts), &mut problems);
-            problems.has_errors()
+            let mut diagnostics = Diagnostics::default();
+            check(&as_root(), &ClusterState::new(&desired(3), facts), &mut diagnostics);
+            diagnostics.has_errors()
         };
         assert!(is_refused(&facts));
         etcd_mut(&mut facts, "2").authentication = Authentication::Disabled;

@@ -1,6 +1,6 @@
 //! Announces who gains or loses access, by comparing the policies before and after a change.
 
-use model::{Path, Problems};
+use model::{Diagnostics, Path};
 
 use crate::etcd_cluster::{
     preflight::View,
@@ -8,11 +8,11 @@ use crate::etcd_cluster::{
     state::cluster::ClusterState,
 };
 
-pub(crate) fn announce(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn announce(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let (before, desired) = (view.before.as_ref(), &view.desired);
     let new = desired.access();
     if let Some(flaw) = new.flaw() {
-        problems.push(flaw);
+        diagnostics.push(flaw);
     }
     // A new cluster is compared with one that admits only its own clients.
     let closed = AccessPolicy {
@@ -88,7 +88,7 @@ pub(crate) fn announce(view: &View, _: &ClusterState<'_>, problems: &mut Problem
     } else {
         "admits more than its own clients"
     };
-    problems
+    diagnostics
         .warning(Path::NONE, format!("Cluster {} {what}", desired.name), lines.join("\n"))
         .hint(hints.join(" "));
 }
@@ -161,13 +161,13 @@ mod tests {
     };
 
     fn announced(before: Option<&Desired>, after: &Desired) -> String {
-        let mut problems = Problems::default();
-        run_check(announce, before, after, &Observed::default(), &mut problems);
-        assert!(!problems.has_errors());
-        let texts: Vec<_> = problems
+        let mut diagnostics = Diagnostics::default();
+        run_check(announce, before, after, &Observed::default(), &mut diagnostics);
+        assert!(!diagnostics.has_errors());
+        let texts: Vec<_> = diagnostics
             .0
             .iter()
-            .map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()))
+            .map(|diagnostic| format!("{}\n{}\n", diagnostic.summary, diagnostic.detail()))
             .collect();
         texts.concat()
     }
@@ -251,9 +251,9 @@ mod tests {
         let gateway = combination(1);
         let mut view = View::of(gateway.clone(), Observed::default());
         view.answers.is_root_new = true;
-        let mut problems = Problems::new();
-        announce(&view, &ClusterState::new(&gateway, &view.observed), &mut problems);
-        assert_eq!(problems, Problems::new());
+        let mut diagnostics = Diagnostics::new();
+        announce(&view, &ClusterState::new(&gateway, &view.observed), &mut diagnostics);
+        assert_eq!(diagnostics, Diagnostics::new());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! States what access a member keeps after its removal (ADR 37).
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// `known` has the hosts of the previous configuration.
-pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let removed = desired.change.former.iter().map(|former| {
         let path = desired.certificate_stem(&former.key, Role::Client.as_str()) + ".crt";
@@ -40,7 +40,7 @@ pub(crate) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
         Access::Root => ("root", ""),
         Access::User | Access::Rejected => ("a client", ""),
     };
-    problems
+    diagnostics
         .warning(
             NODES,
             format!("Cluster {}: the certificates of a removed member stay valid", desired.name),
@@ -70,13 +70,13 @@ mod tests {
     fn a_removal_states_how_long_the_certificates_last_and_how_to_end_that() {
         let before = desired(4).with(|next| next.admin_user = Some("root".to_owned()));
         let warned = |count, known: &Observed| {
-            let mut problems = Problems::default();
+            let mut diagnostics = Diagnostics::default();
             warn(
                 &before,
                 &ClusterState::new(&desired(count).succeeding(&before), known),
-                &mut problems,
+                &mut diagnostics,
             );
-            problems.0.into_iter().map(|problem| problem.detail()).collect::<String>()
+            diagnostics.0.into_iter().map(|diagnostic| diagnostic.detail()).collect::<String>()
         };
         assert_eq!(warned(5, &observed(&before)), "");
         assert!(warned(3, &observed(&before)).contains("node 4 (10.0.1.14) are valid until "));

@@ -1,7 +1,7 @@
 //! Keeps members from admitting clients without a certificate while authentication is disabled (ADR
 //! 25).
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use crate::{
     etcd_cluster::{
@@ -18,7 +18,7 @@ use crate::{
 
 /// Refuses a creation or a change that could open the client port of a cluster without
 /// authentication.
-pub(crate) fn check(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let (before, desired) = (view.before.as_ref(), state.desired);
     if let Some(before) =
         before.filter(|before| before.is_password_only != desired.is_password_only)
@@ -30,13 +30,13 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, problems: &mut Proble
             (Config::ISSUER, before.issuer.name != desired.issuer.name),
         ];
         let hint = format!("Change {ATTRIBUTE} in an apply of its own. Nothing was changed.");
-        problems.reject_combined_changes(ATTRIBUTE.as_str(), &hint, others);
+        diagnostics.reject_combined_changes(ATTRIBUTE.as_str(), &hint, others);
     }
     if !desired.is_password_only {
         return;
     }
-    if let Some(Problem { cause: why, hint, .. }) = refusal(before, state) {
-        problems
+    if let Some(Diagnostic { cause: why, hint, .. }) = refusal(before, state) {
+        diagnostics
             .error(
                 ATTRIBUTE,
                 format!("{ATTRIBUTE} requires authentication"),
@@ -49,7 +49,7 @@ pub(crate) fn check(view: &View, state: &ClusterState<'_>, problems: &mut Proble
     }
 }
 
-fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem> {
+fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Diagnostic> {
     let desired = state.desired;
     let (name, keys) = (&desired.name, || state.nodes());
     let enable_first = |why: String| {
@@ -57,7 +57,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
             "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables \
              authentication. Then set {ATTRIBUTE} and apply again."
         );
-        Some(Problem::refusal(why, hint))
+        Some(Diagnostic::refusal(why, hint))
     };
     let is_unfinished = keys().any(|key| state.manifest(key).is_some()) && !state.is_bootstrapped();
     // The backup of a creation is checked before any member starts.
@@ -84,7 +84,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
         before.is_some_and(|before| is_switched && before.nodes.contains_key(*key))
     };
     let lost = keys().filter(existed).find(|key| state.host(key).is_none())?;
-    Some(Problem::refusal(
+    Some(Diagnostic::refusal(
         format!("{} is unreachable and cannot be checked", desired.label(lost)),
         format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
     ))
@@ -102,9 +102,9 @@ fn is_open(state: &ClusterState<'_>) -> bool {
 
 /// Refuses a snapshot that would open the client port. A snapshot that has authentication also has
 /// the user root, for which the helper signs its tokens.
-pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Problem> {
+pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Diagnostic> {
     (desired.is_password_only && !has_authentication).then(|| {
-        Problem::refusal(
+        Diagnostic::refusal(
             format!(
                 "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can \
                  reach the client port could read and write all keys"

@@ -1,6 +1,6 @@
 //! Who has access after a restore (ADR 35).
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{etcd_cluster::change::Desired, timestamp::rfc3339};
 
@@ -31,7 +31,7 @@ impl RestoredAccess {
     /// Warns that tokens do not survive the restore. A token contains a raft index, which a restore
     /// resets, and a member does not answer before it has reached that index. `users` are those
     /// with a password, if they are known.
-    pub fn warn_of_logins(self, desired: &Desired, users: Option<&[String]>) -> Option<Problem> {
+    pub fn warn_of_logins(self, desired: &Desired, users: Option<&[String]>) -> Option<Diagnostic> {
         let who = match users {
             Some([]) => return None,
             Some(users) => format!("Clients with the password of {}", users.join(", ")),
@@ -48,7 +48,7 @@ impl RestoredAccess {
                     \"Restore the cluster\" in the guide \"Connect clients\".";
         let summary =
             format!("Cluster {}: clients with a password must log in again", desired.name);
-        Some(Problem::warning(summary, detail).with_hint(hint))
+        Some(Diagnostic::warning(summary, detail).with_hint(hint))
     }
 
     /// Sentences for the plan.

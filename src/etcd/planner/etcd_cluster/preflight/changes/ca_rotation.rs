@@ -1,7 +1,7 @@
 //! Checks before a CA rotation.
 
 use formats::etcd::quorum::Quorum;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
@@ -43,11 +43,11 @@ pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
 
 /// Refuses to issue certificates from the new CA while a member may not have loaded
 /// `trusted_roots`.
-pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let path = desired.trusted_roots.path(&desired.name);
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
-        problems
+        diagnostics
             .error(
                 Config::TRUSTED_ROOTS,
                 "trusted_roots cannot be set during a takeover",
@@ -62,7 +62,7 @@ pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, problems: &mut Pro
     let mut observed_nodes = state.nodes().filter(|key| state.host(key).is_some());
     // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.
     if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {
-        problems
+        diagnostics
             .error(
                 Config::TRUSTED_ROOTS,
                 "trusted_roots and the CA cannot change in one apply",
@@ -81,7 +81,7 @@ pub(crate) fn check_roots(_: &View, state: &ClusterState<'_>, problems: &mut Pro
 }
 
 /// Warns if the cluster loses quorum while a member restarts.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let stages = configurations(state);
     let (first, members) = (&stages[0], desired.nodes.len());
@@ -92,7 +92,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let former = former.map_or("the previous CA", |former| former.name.as_str());
     if exceptions.is_together {
         if !state.is_unavailable() {
-            warn_of_full_restart(desired, former, problems);
+            warn_of_full_restart(desired, former, diagnostics);
         }
         return;
     }
@@ -104,7 +104,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
     };
-    problems
+    diagnostics
         .warning(
             Config::ISSUER,
             format!(
@@ -124,8 +124,8 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         ));
 }
 
-fn warn_of_full_restart(desired: &Desired, former: &str, problems: &mut Problems) {
-    problems
+fn warn_of_full_restart(desired: &Desired, former: &str, diagnostics: &mut Diagnostics) {
+    diagnostics
         .warning(
             Config::ISSUER,
             format!("Cluster {} will be unavailable while all members restart", desired.name),

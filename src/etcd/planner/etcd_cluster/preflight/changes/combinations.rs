@@ -1,6 +1,6 @@
 //! Changes to an existing cluster, and combinations of changes, that are refused at plan time.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::{common::Common, node::NODES},
@@ -13,9 +13,9 @@ use crate::{
 };
 
 /// Compares the prior configuration with the new one and reports unsupported changes.
-pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn refuse(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     if prior.name != desired.name {
-        problems
+        diagnostics
             .error(
                 Common::NAME,
                 "The name cannot change",
@@ -30,7 +30,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             ));
     }
     if prior.certificate_domain != desired.certificate_domain {
-        problems
+        diagnostics
             .error(
                 Config::CERTIFICATE_DOMAIN,
                 "certificate_domain cannot change",
@@ -40,7 +40,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             .hint("Restore the previous value, or create a second cluster and migrate the data.");
     }
     for (attribute, path) in prior.directories.other_than(&desired.directories) {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} cannot change"),
@@ -50,17 +50,17 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             )
             .hint("Restore that value.");
     }
-    membership::check(prior, desired, problems);
-    readdress::check(prior, desired, problems);
+    membership::check(prior, desired, diagnostics);
+    readdress::check(prior, desired, diagnostics);
 
-    takeover::refuse(prior, desired, problems);
+    takeover::refuse(prior, desired, diagnostics);
     if prior.issuer.name != desired.issuer.name {
-        check_ca_rotation(prior, desired, problems);
+        check_ca_rotation(prior, desired, diagnostics);
     }
 }
 
 /// A CA rotation restarts each member twice, so it cannot be combined with other changes.
-fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+fn check_ca_rotation(prior: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let (old, new) = (&prior.issuer.name, &desired.issuer.name);
     let others = [
         (Config::VERSION, prior.version != desired.version),
@@ -74,11 +74,11 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
         "Apply the CA rotation from {old} to {new} on its own, then apply this change. Nothing \
          was changed."
     );
-    problems.reject_combined_changes("the CA", &hint, others);
+    diagnostics.reject_combined_changes("the CA", &hint, others);
     if desired.trusted_roots.is_set() {
         return;
     }
-    problems
+    diagnostics
         .warning(
             Config::ISSUER,
             format!("Cluster {} will rotate its CA from {old} to {new}", prior.name),

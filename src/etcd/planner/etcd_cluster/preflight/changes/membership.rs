@@ -1,7 +1,7 @@
 //! Changes of `nodes` that are refused.
 
 use formats::etcd::quorum::Quorum;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -19,12 +19,12 @@ use crate::{
 };
 
 /// Refuses membership changes that would endanger the cluster or cannot be performed.
-pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let (former, joining) = (former_members(before, desired), joining(before, desired));
     let moves = moves(before, desired);
     let stays = before.nodes.len() - former.len();
     if stays == 0 && moves.len() < 2 {
-        problems
+        diagnostics
             .error(
                 NODES,
                 "No existing member would remain",
@@ -37,7 +37,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         && desired.restore_trigger() != before.restore_trigger()
         && !forces_new_cluster(before, desired);
     if let Some(removed) = former.first().filter(|_| is_restored) {
-        problems
+        diagnostics
             .error(
                 Config::RESTORE,
                 "Members cannot be removed during a restore",
@@ -57,7 +57,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
     let are_there = moves.len() == replaced && moves.iter().all(is_named);
     if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
-        problems
+        diagnostics
             .error(
                 NODES,
                 format!("{replaced} members would be replaced at once"),
@@ -75,7 +75,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     }
     let only_moved = moved(before, desired, &moves);
     if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
-        problems
+        diagnostics
             .error(
                 NODES,
                 "Moving several members requires a separate apply",
@@ -91,7 +91,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         let on_its_host =
             |former: &&Former| Meaning::of_nodes(&before.nodes[&former.key], node).stays;
         if let Some(former) = former.iter().find(on_its_host) {
-            problems
+            diagnostics
                 .error(
                     NODES.key(key.as_str()),
                     format!("Node \"{}\" cannot be renamed", former.key),

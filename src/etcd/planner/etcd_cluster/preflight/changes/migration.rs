@@ -1,6 +1,6 @@
 //! Checks and warnings for a migration by joining.
 
-use model::{AttributeName, Problems};
+use model::{AttributeName, Diagnostics};
 
 use crate::{
     config::node::NODES,
@@ -26,14 +26,14 @@ pub fn old_data_paths() -> [String; 2] {
 }
 
 /// Checks the creation of a cluster that joins another.
-pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
-    check_plaintext_port(None, desired, problems);
+    check_plaintext_port(None, desired, diagnostics);
     if !desired.migration.joins() {
         return;
     }
     if desired.migration.are_clients_moved {
-        problems
+        diagnostics
             .error(
                 Config::CLIENTS_MOVED,
                 "clients_moved cannot be set before the members have joined",
@@ -44,9 +44,9 @@ pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, problems: &mut 
                  cluster no longer exists, also remove join_endpoints.",
             );
     }
-    check_directories(state, problems);
+    check_directories(state, diagnostics);
     if desired.migration.is_plaintext() && !desired.has_gateway {
-        problems
+        diagnostics
             .warning(
                 Config::HTTP_GATEWAY,
                 "The new members will not serve the HTTP gateway",
@@ -59,13 +59,13 @@ pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, problems: &mut 
         && !state.is_bootstrapped()
         && let Some(why) = join_obstacle(state)
     {
-        problems.error(
+        diagnostics.error(
             Config::JOIN_ENDPOINTS,
             "The old cluster cannot be joined",
             format!("Nothing was changed: {why}."),
         );
     }
-    problems
+    diagnostics
         .warning(
             Config::JOIN_ENDPOINTS,
             format!("Cluster {} will join a running cluster", desired.name),
@@ -78,13 +78,13 @@ pub(crate) fn check_creation(_: &View, state: &ClusterState<'_>, problems: &mut 
              true:\n  {}",
             desired.endpoints_for_old_clients().join(",")
         ));
-    warn_of_mixed_versions(state, problems);
+    warn_of_mixed_versions(state, diagnostics);
 }
 
 /// The helper withholds these requests, but cannot stop other clients from sending them.
-fn warn_of_mixed_versions(state: &ClusterState<'_>, problems: &mut Problems) {
+fn warn_of_mixed_versions(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if may_mix_versions(state) {
-        problems
+        diagnostics
             .warning(
                 Config::JOIN_ENDPOINTS,
                 format!(
@@ -103,7 +103,7 @@ fn warn_of_mixed_versions(state: &ClusterState<'_>, problems: &mut Problems) {
 }
 
 /// Refuses to store data where cleaning up an old member would delete it.
-fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
+fn check_directories(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     for (key, node) in &state.desired.nodes {
         let Some(host) = state.host(key) else {
             continue;
@@ -113,7 +113,7 @@ fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
             continue;
         };
         if let Some(attribute) = attribute_in_home(state.desired) {
-            problems
+            diagnostics
                 .error(
                     attribute,
                     format!("{} on {} holds another member's data", names::HOME, node.host),
@@ -130,12 +130,12 @@ fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
 }
 
 /// Checks a change of a cluster against the stages of a migration.
-pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut Problems) {
-    check_plaintext_port(Some(before), desired, problems);
+pub(crate) fn check_change(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
+    check_plaintext_port(Some(before), desired, diagnostics);
     let (was, now) = (&before.migration, &desired.migration);
     let mut refuse = |attribute: AttributeName, summary: &str, hint: &str| {
         let detail = "Nothing was changed.";
-        problems.error(attribute, summary, detail).hint(hint);
+        diagnostics.error(attribute, summary, detail).hint(hint);
     };
     match (was.joins(), now.joins()) {
         (false, true) => refuse(
@@ -161,16 +161,16 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
             "Restore the previous URLs.",
         ),
         (true, true) if was.are_clients_moved => {}
-        (true, true) => check_while_migrating(before, desired, problems),
+        (true, true) => check_while_migrating(before, desired, diagnostics),
     }
 }
 
 /// Refuses a confirmation that no client can have acted on. Otherwise one apply would join and
 /// remove the old members.
-pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_confirmation(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     // Without the member list, the plan announces neither a join nor a removal.
     if state.desired.change.is_cutover && state.members().is_some() && !has_joined(state) {
-        problems
+        diagnostics
             .error(
                 Config::CLIENTS_MOVED,
                 "clients_moved cannot be set before the members have joined",
@@ -183,7 +183,7 @@ pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Proble
     }
 }
 
-fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Problems) {
+fn check_while_migrating(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     let change = &desired.change;
     let changes_members = !change.former.is_empty() || !change.new_nodes.is_empty();
     let has_other_ports =
@@ -200,7 +200,7 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
         (Config::RESTORE, before.restore != desired.restore),
     ];
     for (attribute, _) in changed.into_iter().filter(|(_, is_changed)| *is_changed) {
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("{attribute} cannot change while the old members remain"),
@@ -212,13 +212,13 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
             );
     }
     let has_other_endpoints = before.migration.endpoints != desired.migration.endpoints;
-    problems.reject_combined_changes(
+    diagnostics.reject_combined_changes(
         "clients_moved",
         "Apply the two changes separately, clients_moved last. Nothing was changed.",
         [(Config::JOIN_ENDPOINTS, change.is_cutover && has_other_endpoints)],
     );
     if change.is_cutover {
-        problems
+        diagnostics
             .warning(
                 Config::CLIENTS_MOVED,
                 format!("The old members of cluster {} will be removed", desired.name),
@@ -233,11 +233,15 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
 }
 
 /// A port without TLS exists only for the clients of a cluster that had none.
-fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+fn check_plaintext_port(
+    before: Option<&Desired>,
+    desired: &Desired,
+    diagnostics: &mut Diagnostics,
+) {
     let was = before.and_then(|before| before.migration.plaintext_client_port);
     let now = desired.migration.plaintext_client_port;
     if now.is_some() && now != was && !desired.migration.is_plaintext() {
-        problems
+        diagnostics
             .error(
                 Config::PLAINTEXT_CLIENT_PORT,
                 "plaintext_client_port needs join_endpoints without TLS",
@@ -247,7 +251,7 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
             .hint("Remove the attribute, or restore its previous value.");
     }
     if let Some(port) = was.filter(|_| now != was) {
-        problems
+        diagnostics
             .warning(
                 Config::PLAINTEXT_CLIENT_PORT,
                 format!("Port {port} of cluster {} will close", desired.name),
@@ -259,7 +263,7 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
 
 /// Warns, at every refresh, about each stage that is still to come. A refresh sees only the state,
 /// so each text must also be true when the configuration already has the next stage.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
     if desired.is_migrating() {
@@ -288,10 +292,10 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         };
         let progress = if has_joined { "is in progress" } else { "waits for nodes to join" };
         let summary = format!("{what}: the migration {progress}");
-        problems.warning(Config::JOIN_ENDPOINTS, summary, detail).hint(hint);
-        warn_of_mixed_versions(state, problems);
+        diagnostics.warning(Config::JOIN_ENDPOINTS, summary, detail).hint(hint);
+        warn_of_mixed_versions(state, diagnostics);
     } else if migration.is_plaintext() {
-        problems
+        diagnostics
             .warning(
                 Config::JOIN_ENDPOINTS,
                 format!("{what}: peer traffic is not encrypted"),
@@ -300,7 +304,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
             .hint("An apply without join_endpoints and clients_moved switches the peers to TLS.");
     }
     if let Some(port) = migration.plaintext_client_port {
-        problems
+        diagnostics
             .warning(
                 Config::PLAINTEXT_CLIENT_PORT,
                 format!("{what} serves clients without TLS on port {port}"),

@@ -5,7 +5,7 @@
 //! new names, update the peer URL in the member list, and restart. Until its restart, a member
 //! serves and is probed at its old address.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::{NODES, NodeConfig},
@@ -38,7 +38,7 @@ const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until ea
 pub(crate) fn refuse_other_members(
     before: &Desired,
     state: &ClusterState<'_>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
     let (places, leaving) = (former_places(before, desired), before.leaving(desired));
@@ -46,24 +46,28 @@ pub(crate) fn refuse_other_members(
     let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && state.host(key).is_none();
     let is_combined = !places.is_empty()
         && !leaving.iter().chain(joining(before, desired).nodes.keys()).all(is_lost);
-    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, [(NODES, is_combined)]);
+    diagnostics.reject_combined_changes(
+        "ports or addresses",
+        ONE_AT_A_TIME,
+        [(NODES, is_combined)],
+    );
 }
 
 /// Refuses changes that cannot be combined with new ports or addresses, and warns about new client
 /// endpoints.
-pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
+pub(crate) fn check(before: &Desired, desired: &Desired, diagnostics: &mut Diagnostics) {
     if former_places(before, desired).is_empty() {
         return;
     }
     let is_restored = before.restore_trigger() != desired.restore_trigger();
     let others =
         [(Config::VERSION, before.version != desired.version), (Config::RESTORE, is_restored)];
-    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
+    diagnostics.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
     for (key, _, now) in staying(before, desired) {
         let url = desired.peer_url(now);
         let mut others = before.nodes.iter().filter(|(other, _)| *other != key);
         if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
-            problems
+            diagnostics
                 .error(
                     NODES.key(key.as_str()),
                     format!("{url} is the current peer URL of node \"{other}\""),
@@ -83,7 +87,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     if !added.is_empty() {
         let all: Vec<&str> = old.iter().chain(added).map(String::as_str).collect();
         let all = all.join(",");
-        problems
+        diagnostics
             .warning(
                 Config::CLIENT_PORT,
                 format!("The client endpoints of cluster {} will change", desired.name),
@@ -98,7 +102,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
 
 /// Refuses to start a member at a new address while it may still run on another machine. It would
 /// vote twice.
-pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     for (key, former) in &desired.change.former_places {
         let port = former.listener.to_string();
@@ -107,7 +111,7 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problem
             && former_peer_ports(desired).contains(&port)
             && hosts.any(|host| host.connects_to(&port))
         {
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("The member of node \"{key}\" may still run at its previous address"),
@@ -142,17 +146,17 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<(String, String)> {
 }
 
 /// Only warns at plan time, because the same apply may still open the firewall.
-pub(crate) fn warn(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(places) = &view.answers.places else { return };
     if let Some((why, hint)) = connectivity_problem(&ClusterState::new(&view.desired, places)) {
-        problems.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
+        diagnostics.warning(Config::PEER_PORT, "Members will not reach each other", why).hint(hint);
     }
 }
 
 /// Refuses to restart the first member at an address that the others cannot reach.
-pub(crate) fn refuse(_: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn refuse(_: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if let Some((why, hint)) = connectivity_problem(state) {
-        problems
+        diagnostics
             .error(
                 Config::PEER_PORT,
                 "Members would not reach each other",

@@ -1,6 +1,6 @@
 //! Checks of `data_dir`, `wal_dir` and the other configurable directories.
 
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 
 use crate::{
     config::node::NODES,
@@ -23,7 +23,7 @@ pub(crate) fn refuse(
     before: &Desired,
     desired: &Desired,
     connection_changed: bool,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if before.disks == desired.disks {
         return;
@@ -34,7 +34,7 @@ pub(crate) fn refuse(
         } else {
             Config::DATA_DIR
         };
-        problems
+        diagnostics
             .error(
                 attribute,
                 format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
@@ -53,7 +53,7 @@ pub(crate) fn refuse(
         (Config::TAKE_OVER, before.trust != desired.trust),
         (Config::RESTORE, desired.has_new_restore()),
     ];
-    problems.reject_combined_changes(
+    diagnostics.reject_combined_changes(
         "data_dir or wal_dir",
         "Apply the two changes separately. Nothing was changed.",
         others,
@@ -62,7 +62,7 @@ pub(crate) fn refuse(
 
 /// Refuses new directories that have too little space, or whose contents another user could
 /// replace.
-pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn admit(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     for (key, node) in &desired.nodes {
         let Some(host) = state.host(key) else {
@@ -76,14 +76,14 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
         let database = state.member(key).map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
             let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
-            disk_space::check(&node.host, host, &needs, &attribute.into(), problems);
+            disk_space::check(&node.host, host, &needs, &attribute.into(), diagnostics);
         }
         for (attribute, path) in desired.disks.ancestors() {
             let Some(found) = host.files.get(path) else {
                 continue;
             };
             if !is_secure(found) {
-                problems
+                diagnostics
                     .error(
                         attribute,
                         format!("{path} on {} cannot hold the data of a member", node.host),
@@ -101,13 +101,13 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
 }
 
 /// Warns about data in the directory of Debian's package. Only the user can move it.
-pub(crate) fn warn_of_package(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn_of_package(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let nodes =
         desired.nodes.iter().filter(|(key, _)| state.host(key).is_some_and(debian_package::is_on));
     let hosts: Vec<&str> = nodes.map(|(_, node)| node.host.as_str()).collect();
     let Some(attribute) = attribute_in_home(desired).filter(|_| !hosts.is_empty()) else { return };
-    problems
+    diagnostics
         .warning(
             attribute,
             format!(
@@ -136,7 +136,7 @@ fn is_secure(found: &FileFact) -> bool {
 
 /// Reports what is above `bin_dir`, `config_dir` and `certificate_dir`, and belongs to someone
 /// else. It is an error only for a new cluster.
-pub(crate) fn check_ancestors(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_ancestors(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     for (key, node) in &desired.nodes {
         let Some(host) = state.host(key) else { continue };
@@ -147,19 +147,19 @@ pub(crate) fn check_ancestors(state: &ClusterState<'_>, problems: &mut Problems)
             if host.files.get(path).is_none_or(|found| is_secure(found) || is_roots_link(found)) {
                 continue;
             }
-            let problem = problems.error(
+            let diagnostic = diagnostics.error(
                 attribute,
                 format!("{path} on {} is unsafe above {attribute}", node.host),
                 "It must be a directory that only root can write to and all users can traverse. \
                  Otherwise another user could replace the member's files, or the member could not \
                  read them. The provider does not change it.",
             );
-            problem.hint(format!(
+            diagnostic.hint(format!(
                 "Choose another {attribute}, or run `chown root {path} && chmod 755 {path}` on the \
                  host if nothing else depends on its owner and mode."
             ));
             if !desired.id.is_empty() {
-                problem.severity = Severity::Warning;
+                diagnostic.severity = Severity::Warning;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Hosts that `etcd-node drain` has taken out of service (ADR 43).
 
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 
 use crate::{
     etcd_cluster::{names, preflight::View, state::cluster::ClusterState},
@@ -27,10 +27,10 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
 }
 
 /// An update of the timers' helper takes no lock and restarts nothing, so it may proceed.
-pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn refuse(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if !is_only_step(view) {
         let mut drains = state.desired.warnings(symptoms(state));
         drains.set_severity(Severity::Error);
-        problems.extend(drains);
+        diagnostics.extend(drains);
     }
 }

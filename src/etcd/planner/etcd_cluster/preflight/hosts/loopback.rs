@@ -36,7 +36,7 @@ pub(crate) fn symptoms(state: &ClusterState<'_>) -> Vec<Symptom> {
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
-    use model::Problems;
+    use model::Diagnostics;
 
     use expect_test::expect;
 
@@ -68,9 +68,9 @@ mod tests {
         let mut before = observed(&desired);
         *host_mut(&mut before, "1") = bare(&desired, &key("1"));
         map(&mut before, "127.0.1.1");
-        let mut problems = Problems::default();
-        admit(&ClusterState::new(&desired, &before), None, &mut problems);
-        assert_eq!(problems.0.len(), 1, "{problems:?}");
+        let mut diagnostics = Diagnostics::default();
+        admit(&ClusterState::new(&desired, &before), None, &mut diagnostics);
+        assert_eq!(diagnostics.0.len(), 1, "{diagnostics:?}");
         // The member does listen on this address.
         map(&mut facts, "127.0.0.1");
         assert_eq!(warned(&desired, &facts), "");

@@ -1,7 +1,7 @@
 //! Runs that may destroy more machines than the cluster can lose.
 
 use formats::etcd::quorum::Quorum;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -30,10 +30,10 @@ impl ClusterState<'_> {
     }
 }
 
-pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
-    let mut problems = Problems::default();
+pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let Some(spare) = state.tolerance_exceeded_by(nodes) else {
-        return problems;
+        return diagnostics;
     };
     let count = state.desired.nodes.len();
     let is_down = |key: &&NodeKey| !state.is_healthy(key) && !nodes.contains(&key.to_string());
@@ -57,14 +57,14 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
                 disks, or to shrink or move the cluster, first unset machine on those nodes and \
                 apply. Then change the nodes, with the IDs of the new machines, and apply. \
                 Destroy the old machines last.";
-    problems
+    diagnostics
         .error(
             NODES,
             format!("Cluster {} could lose its data in this run", state.desired.name),
             detail,
         )
         .hint(format!("{repair}{hint}"));
-    problems
+    diagnostics
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use formats::{
     backup::{ClusterIdentity, delta::RecoveryTarget},
     etcd::identity::Relation,
 };
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use crate::{
     backup::RestoreConfig,
@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// For a forced new cluster or a restore in place, of a cluster that has no quorum.
-pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some((before, restore)) = view.before.as_ref().zip(view.desired.restore.as_ref()) else {
         return;
     };
@@ -47,7 +47,7 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, problems: &mut Pro
     if let Some(admission) = uncompared_backups(&known, copies).filter(|_| chosen.node().is_some())
     {
         let summary = format!("Cluster {}: a backup may be newer", view.desired.name);
-        problems.warning(
+        diagnostics.warning(
             Config::RESTORE,
             summary,
             format!("The recovery uses {chosen}. {admission}"),
@@ -66,17 +66,17 @@ pub(crate) fn check_change(view: &View, _: &ClusterState<'_>, problems: &mut Pro
     if copies.all.iter().any(may_be_newer) {
         warning = warning.with_hint(advice.texts().1);
     }
-    problems.push(warning);
+    diagnostics.push(warning);
 }
 
 /// For a recovery on hosts that no longer have the cluster.
-pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = &view.desired;
     let Some(restore) = &desired.restore else { return };
     let old = old_directories(desired, &view.observed);
     if !old.is_empty() {
         let lines = old.iter().map(|(key, path)| format!("\n  {path} on {}", desired.label(key)));
-        problems.warning(
+        diagnostics.warning(
             Config::RESTORE,
             format!("Cluster {}: old data will be moved aside", desired.name),
             format!(
@@ -102,15 +102,15 @@ pub(crate) fn check_creation(view: &View, state: &ClusterState<'_>, problems: &m
     let Some(warning) = chosen.and_then(|chosen| warning(view, &copies, &chosen)) else {
         return;
     };
-    problems.push(warning.with_hint(
+    diagnostics.push(warning.with_hint(
         "To recover from one of those directories instead, set restore.from = \
          \"disk:<key>@<revision>\".",
     ));
 }
 
-fn warning(view: &View, copies: &Copies, chosen: &DataCopy) -> Option<Problem> {
+fn warning(view: &View, copies: &Copies, chosen: &DataCopy) -> Option<Diagnostic> {
     let (summary, detail) = doubts(copies, chosen)?;
-    let warning = Problem::warning(format!("Cluster {}: {summary}", view.desired.name), detail);
+    let warning = Diagnostic::warning(format!("Cluster {}: {summary}", view.desired.name), detail);
     Some(warning.at(Config::RESTORE.member(RestoreConfig::FROM)))
 }
 

@@ -5,7 +5,7 @@
 //! like a finished move, whose last step would remove the recovered cluster with all its writes.
 
 use formats::etcd::identity::{ClusterIdentity, Relation};
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Refuses a change that would mistake another cluster for this one.
-pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let Some(before) = &view.before else { return };
     let own = ClusterIdentity { id: &before.id, incarnation: incarnation(before, &view.known) };
     let is_forced = forces_new_cluster(before, &view.desired);
@@ -36,7 +36,7 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut
     };
     for relation in [Relation::Earlier, Relation::Later, Relation::Other] {
         let keys = view.joining.iter().filter(|key| found(key) == Some(relation));
-        refuse(state, &keys.collect::<Vec<_>>(), relation, problems);
+        refuse(state, &keys.collect::<Vec<_>>(), relation, diagnostics);
     }
     // Members that missed a forced new cluster rejoin it, as long as one of its hosts answers.
     let staying = || state.nodes().filter(|key| !view.joining.contains(*key));
@@ -46,7 +46,7 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut
         && staying().filter_map(is_earlier).all(|is_earlier| is_earlier)
         && staying().any(|key| state.is_healthy(key) && is_earlier(key).is_some())
     {
-        problems
+        diagnostics
             .error(
                 NODES,
                 format!("The hosts of cluster {} serve data from before its recovery", before.name),
@@ -66,11 +66,11 @@ pub(crate) fn check_change(view: &View, state: &ClusterState<'_>, problems: &mut
 
 /// Refuses a recovery on hosts that an earlier recovery has left behind, and returns whether it
 /// did.
-pub(crate) fn refuses_recovery(state: &ClusterState<'_>, problems: &mut Problems) -> bool {
+pub(crate) fn refuses_recovery(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) -> bool {
     let Some(lost) = &state.desired.change.predecessor else { return false };
     let found = |key| relation(state.host(key)?, lost.lineage.identity());
     let keys: Vec<_> = state.nodes().filter(|key| found(key) == Some(Relation::Earlier)).collect();
-    refuse(state, &keys, Relation::Earlier, problems);
+    refuse(state, &keys, Relation::Earlier, diagnostics);
     !keys.is_empty()
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn refuses_recovery(state: &ClusterState<'_>, problems: &mut Problems
 pub(crate) fn check_unfinished_recovery(
     view: &View,
     state: &ClusterState<'_>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let answers = &view.answers;
     let (Some((used, _)), Some(configured)) = (&answers.backup, &answers.configured_backup) else {
@@ -88,7 +88,7 @@ pub(crate) fn check_unfinished_recovery(
     if used == configured {
         return;
     }
-    problems
+    diagnostics
         .error(
             NODES,
             format!("An unfinished recovery of cluster {} has another backup", state.desired.name),
@@ -127,7 +127,7 @@ fn refuse(
     state: &ClusterState<'_>,
     keys: &[&NodeKey],
     relation: Relation,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if keys.is_empty() {
         return;
@@ -154,7 +154,7 @@ fn refuse(
             "Choose other hosts. Or, if no client needs that cluster,",
         ),
     };
-    problems
+    diagnostics
         .error(
             NODES,
             format!("{what} {name} is on {}", keys.iter().map(host).collect::<Vec<_>>().join(", ")),

@@ -1,7 +1,7 @@
 //! Recognizes a change that restores a cluster on new machines after the loss of all previous ones
 //! (ADR 36).
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     backup::RestoreConfig,
@@ -38,7 +38,7 @@ pub(crate) fn refuses_unsaved(
     before: &Desired,
     desired: &Desired,
     known: &Observed,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) -> bool {
     let restore = desired.restore.as_ref().filter(|restore| restore.selects_backup());
     let loses_all =
@@ -57,7 +57,7 @@ pub(crate) fn refuses_unsaved(
         && before.nodes.keys().filter_map(|key| known.manifest(key)).any(has_recovered);
     if is_unsaved {
         let name = &before.name;
-        problems
+        diagnostics
             .error(
                 Config::RESTORE,
                 format!("Cluster {name} has been recovered, but the state lacks that recovery"),
@@ -90,7 +90,7 @@ pub(crate) fn check(
     before: &Desired,
     desired: &Desired,
     known: &Observed,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let name = &before.name;
     let is_declared = is_declared(before, desired, known);
@@ -105,10 +105,10 @@ pub(crate) fn check(
                      off permanently."
                 );
             }
-            problems.push(refusal);
+            diagnostics.push(refusal);
         }
     } else if is_declared && survivors(before, known).is_empty() {
-        problems
+        diagnostics
             .error(
                 Config::RESTORE.member(RestoreConfig::FROM),
                 format!("The restore block of cluster {name} is left from an earlier recovery"),
@@ -129,7 +129,7 @@ pub(crate) fn check(
             ),
             _ => (format!(" Its data is still there. {list}"), format!("{steps}\n\n")),
         };
-        problems
+        diagnostics
             .error(
                 NODES,
                 format!("Cluster {name} is no longer on any of its hosts"),
@@ -174,9 +174,9 @@ mod tests {
         after.restore = restore("123");
         lose(&mut known, "1");
         lose(&mut known, "2");
-        let mut problems = Problems::default();
-        check(&before, &after, &known, &mut problems);
-        assert!(problems.has_errors() && !is_accepted(&before, &after, &known));
+        let mut diagnostics = Diagnostics::default();
+        check(&before, &after, &known, &mut diagnostics);
+        assert!(diagnostics.has_errors() && !is_accepted(&before, &after, &known));
 
         lose(&mut known, "3");
         assert!(is_accepted(&before, &after, &known));
@@ -186,10 +186,10 @@ mod tests {
     }
 
     fn refusal(before: &Desired, desired: &Desired, known: &Observed) -> String {
-        let mut problems = Problems::default();
-        check(before, desired, known, &mut problems);
-        assert_eq!(problems.has_errors(), !is_accepted(before, desired, known));
-        problems.iter().map(|problem| problem.summary.clone()).collect()
+        let mut diagnostics = Diagnostics::default();
+        check(before, desired, known, &mut diagnostics);
+        assert_eq!(diagnostics.has_errors(), !is_accepted(before, desired, known));
+        diagnostics.iter().map(|diagnostic| diagnostic.summary.clone()).collect()
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Reports changes that are pending on hosts that could not be observed.
 
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -44,11 +44,11 @@ pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<Str
 
 /// Refuses to plan if no host could be observed, because an empty plan would suggest that the
 /// cluster is healthy.
-pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     if state.observed_nodes().next().is_none() || state.hosts().next().is_some() {
         return;
     }
-    problems
+    diagnostics
         .error(
             NODES,
             format!("No host of cluster {} could be observed", state.desired.name),
@@ -98,10 +98,10 @@ mod tests {
         let desired = desired(3);
         let mut facts = observed(&desired);
         let check = |facts: &Observed| {
-            let mut problems = Problems::default();
-            check_any_host_observed(&ClusterState::new(&desired, facts), &mut problems);
-            let mut problems = problems.0.into_iter();
-            problems.next().map(|problem| problem.detail())
+            let mut diagnostics = Diagnostics::default();
+            check_any_host_observed(&ClusterState::new(&desired, facts), &mut diagnostics);
+            let mut diagnostics = diagnostics.0.into_iter();
+            diagnostics.next().map(|diagnostic| diagnostic.detail())
         };
         lose(&mut facts, "1");
         lose(&mut facts, "2");

@@ -4,7 +4,7 @@
 //! as after a reinstallation. A restore there would start a second cluster, whose marker stops the
 //! backups of the first. Only the CA's register, which each move updates, leads to the new hosts.
 
-use model::Problems;
+use model::Diagnostics;
 use planning::text::ADDRESS;
 
 use crate::{
@@ -14,7 +14,11 @@ use crate::{
 
 /// Refuses to treat a cluster as lost while it may run on the other hosts in its registration.
 /// Returns whether it did.
-pub(crate) fn refuses(desired: &Desired, registered: &Registered, problems: &mut Problems) -> bool {
+pub(crate) fn refuses(
+    desired: &Desired,
+    registered: &Registered,
+    diagnostics: &mut Diagnostics,
+) -> bool {
     let is_lost = registered.survivors.is_empty() && registered.is_declared_lost(desired);
     if !registered.has_other_hosts(desired) || is_lost {
         return false;
@@ -23,7 +27,7 @@ pub(crate) fn refuses(desired: &Desired, registered: &Registered, problems: &mut
     let hosts = [&registered.survivors[..], &registered.unreachable].concat();
     let finding =
         if registered.survivors.is_empty() { "which are unreachable" } else { "where SSH answers" };
-    problems
+    diagnostics
         .error(
             NODES,
             format!("Cluster {name} has moved to hosts that are not in this state"),
@@ -61,7 +65,8 @@ mod tests {
         let restore = Restore { lost_nodes: nodes.clone(), ..Restore::default() };
         let declared = cluster.with(|next| next.restore = Some(restore));
         let refusals = |registered: Registered| {
-            [&cluster, &declared].map(|desired| refuses(desired, &registered, &mut Problems::new()))
+            [&cluster, &declared]
+                .map(|desired| refuses(desired, &registered, &mut Diagnostics::new()))
         };
         let own = Registered { id: cluster.id.clone(), nodes, ..Registered::default() };
         assert_eq!(refusals(own.clone()), [false, false]);

@@ -1,6 +1,6 @@
 //! Checks of the system user that members run as.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{names, spec::config::Config, state::cluster::ClusterState},
@@ -9,7 +9,7 @@ use crate::{
 
 /// Refuses root, and a user that another managed service on the host runs as. `etcd` is exempt,
 /// because clusters created by older releases share it.
-pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_user(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let user = &desired.user;
     let own = names::owner(&desired.name);
@@ -19,7 +19,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
             continue;
         };
         if account.uid == 0 {
-            problems.error(
+            diagnostics.error(
                 Config::USER,
                 format!("{user} is root on {}", node.host),
                 format!("The user has UID 0. {} Nothing was changed.", system_user::ROOT_RISK),
@@ -28,7 +28,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
         }
         let other = account.owners.iter().find(|owner| **owner != own);
         if let Some(other) = other.filter(|_| user != names::GROUP) {
-            problems
+            diagnostics
                 .error(
                     Config::USER,
                     format!("{other} on {} runs as {user}", node.host),

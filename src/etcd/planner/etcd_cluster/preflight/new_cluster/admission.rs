@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     backup::RestoreConfig,
@@ -45,56 +45,56 @@ use crate::{
 ///
 /// `id` is the ID of an unfinished creation that is being resumed. Its own files and ports are not
 /// conflicts.
-pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
     for (key, node) in &desired.nodes {
         let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
-        let Some(host) = reachable(state.fact(key), &node.host, "now", &place, problems) else {
+        let Some(host) = reachable(state.fact(key), &node.host, "now", &place, diagnostics) else {
             continue;
         };
         match duplicate_machine(state, key, host, &mut machines) {
-            Some(Misplaced::Clone(other)) => clone(state, (&other, key), problems),
+            Some(Misplaced::Clone(other)) => clone(state, (&other, key), diagnostics),
             Some(Misplaced::Shared { other, id }) => {
                 let cause = format!(
                     "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID {id})."
                 );
-                problems
+                diagnostics
                     .error(place.clone(), "Two nodes on one machine", cause)
                     .hint("Give each node its own host.");
             }
             _ => {}
         }
-        check_host(&node.host, host, &place, problems);
+        check_host(&node.host, host, &place, diagnostics);
         disk_space::check(
             &node.host,
             host,
             &[disk_space::BINARIES, disk_space::DATA],
             &place,
-            problems,
+            diagnostics,
         );
-        check_address(node, host, key, problems);
+        check_address(node, host, key, diagnostics);
         // During a takeover the existing member uses these ports, and its files may have the same
         // paths as ours.
         if desired.trust != Trust::Kept {
-            check_ports(desired, key, node, host, problems);
-            check_unmanaged_files(desired, key, node, host, problems);
-            port_conflict::refuse_enabled(state, key, None, problems);
+            check_ports(desired, key, node, host, diagnostics);
+            check_unmanaged_files(desired, key, node, host, diagnostics);
+            port_conflict::refuse_enabled(state, key, None, diagnostics);
         }
-        check_root(desired, key, node, host, problems);
+        check_root(desired, key, node, host, diagnostics);
     }
-    problems.extend(state.desired.warnings(loopback::symptoms(state)));
-    reachability::warn(state, problems);
-    problems.extend(state.desired.warnings(resolution::symptom(state)));
-    check_user(state, problems);
-    check_exists(state, id, problems);
+    diagnostics.extend(state.desired.warnings(loopback::symptoms(state)));
+    reachability::warn(state, diagnostics);
+    diagnostics.extend(state.desired.warnings(resolution::symptom(state)));
+    check_user(state, diagnostics);
+    check_exists(state, id, diagnostics);
 }
 
 /// Admission checks for members that stay on their machines but change ports or addresses.
 pub(crate) fn admit_readdressed(
     before: &Desired,
     state: &ClusterState<'_>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
     for (key, was, now) in staying(before, desired) {
@@ -102,10 +102,10 @@ pub(crate) fn admit_readdressed(
             continue;
         };
         if was.address != now.address {
-            check_address(now, host, key, problems);
+            check_address(now, host, key, diagnostics);
         }
         if before.ports() != desired.ports() {
-            check_ports(desired, key, now, host, problems);
+            check_ports(desired, key, now, host, diagnostics);
         }
     }
 }
@@ -117,11 +117,11 @@ pub(crate) fn check_name(
     state: &ClusterState<'_>,
     id: Option<&str>,
     registered: &Registered,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
     if registered.id == desired.id {
-        unsaved_move::refuses(desired, registered, problems);
+        unsaved_move::refuses(desired, registered, diagnostics);
         return;
     }
     let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
@@ -129,7 +129,7 @@ pub(crate) fn check_name(
         return;
     }
     if !registered.survivors.is_empty() {
-        problems
+        diagnostics
             .error(
                 Config::RESTORE.member(RestoreConfig::GONE_NODES),
                 format!("Cluster {} is not lost", desired.name),
@@ -154,7 +154,7 @@ pub(crate) fn check_name(
     if registered.is_declared_lost(desired) {
         return;
     }
-    problems
+    diagnostics
         .error(
             Common::NAME,
             format!("The CA {} serves another cluster named {}", desired.issuer.name, desired.name),
@@ -168,9 +168,9 @@ pub(crate) fn check_name(
         ));
 }
 
-fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Problems) {
+fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, diagnostics: &mut Diagnostics) {
     if host.lacks_address(node.address) {
-        problems
+        diagnostics
             .error(
                 NodeConfig::path(key.as_str(), NodeConfig::ADDRESS),
                 format!("Host {} has no address {}", node.host, node.address),
@@ -194,7 +194,7 @@ fn check_ports(
     key: &NodeKey,
     node: &Node,
     host: &HostFacts,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let owner = names::owner(&desired.name);
     let unit = names::unit(&desired.name, key);
@@ -208,7 +208,7 @@ fn check_ports(
             continue;
         };
         if !fact.claimed_by.is_empty() && fact.claimed_by != owner {
-            problems
+            diagnostics
                 .error(
                     attribute,
                     format!("Port {port} on {} belongs to {}", node.host, fact.claimed_by),
@@ -220,7 +220,7 @@ fn check_ports(
                 ));
         } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
             let process = if fact.process.is_empty() { "Another process" } else { &fact.process };
-            problems
+            diagnostics
                 .error(
                     attribute,
                     format!("Port {port} on {} is already in use", node.host),
@@ -252,7 +252,7 @@ fn removal_hint(owner: &str, host: &str) -> String {
 }
 
 /// Refuses hosts that already have a different cluster with this name.
-fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+fn check_exists(state: &ClusterState<'_>, id: Option<&str>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     let hosts = |only: &dyn Fn(&NodeKey) -> bool| -> Vec<&str> {
         let named = desired.nodes.iter().filter(|(key, _)| only(key));
@@ -262,7 +262,7 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
     for key in state.nodes() {
         if let Some(owner) = owner(key).filter(|_| is_leftover_member(state, key)) {
             let host = &desired.nodes[key].host;
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("Leftovers of a deleted cluster {} are on {host}", desired.name),
@@ -283,7 +283,7 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
     if exists.is_empty() {
         return;
     }
-    problems
+    diagnostics
         .error(
             Common::NAME,
             format!("Cluster {} already exists on {}", desired.name, exists.join(", ")),
@@ -300,14 +300,14 @@ fn check_unmanaged_files(
     key: &NodeKey,
     node: &Node,
     host: &HostFacts,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     if host.owner.is_some() {
         return;
     }
     for (path, _) in desired.shared_directories() {
         if host.files.get(path).is_some_and(|file| file.kind != FileKind::Directory) {
-            problems
+            diagnostics
                 .error(
                     NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("{path} on {} is not a directory", node.host),
@@ -365,12 +365,12 @@ fn check_unmanaged_files(
                  the path is a leftover, move it aside.".to_owned())
             };
             let summary = format!("{path} on {} is not managed by this provider", node.host);
-            problems.error(Common::NAME, summary, cause).hint(hint);
+            diagnostics.error(Common::NAME, summary, cause).hint(hint);
         }
     }
     let written = files(desired, key, node, InitialState::New);
     let is_written = |path: &str| written.iter().any(|file| file.path == path);
-    unmanaged::check_units(&node.host, host, is_written, &Common::NAME.into(), problems);
+    unmanaged::check_units(&node.host, host, is_written, &Common::NAME.into(), diagnostics);
 }
 
 #[cfg(test)]

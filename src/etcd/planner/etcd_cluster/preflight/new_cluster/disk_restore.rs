@@ -1,6 +1,6 @@
 //! Plans a restore from a data directory that has survived its host's installation.
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 use planning::text::sentence;
 
 use crate::{
@@ -23,7 +23,7 @@ pub fn plan_disk_restore(
     stage: Stage,
     source: &DiskSource,
     view: &mut View,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let desired = &view.desired;
     let name = &desired.name;
@@ -31,7 +31,7 @@ pub fn plan_disk_restore(
     let key = &source.key;
     let summary = format!("Cluster {name} cannot be restored from {source}");
     if !matches!(stage, Stage::PlanCreation | Stage::Creation) {
-        problems
+        diagnostics
             .error(
                 place,
                 summary,
@@ -41,7 +41,7 @@ pub fn plan_disk_restore(
         return;
     }
     if !desired.nodes.contains_key(key) {
-        problems.error(
+        diagnostics.error(
             place,
             summary,
             format!("\"{key}\" is not a key of nodes. Nothing was changed."),
@@ -52,10 +52,10 @@ pub fn plan_disk_restore(
     let Some(copies) = view.observed.host(key).and_then(|host| host.copies.as_ref()) else {
         let cause = format!("The data on {label} could not be read.");
         if stage == Stage::Creation {
-            problems.error(place, summary, cause).hint("Nothing was changed. Apply again.");
+            diagnostics.error(place, summary, cause).hint("Nothing was changed. Apply again.");
         } else {
             let summary = format!("The data of {source} cannot be checked yet");
-            problems.warning(place, summary, format!("{cause} The apply needs it."));
+            diagnostics.warning(place, summary, format!("{cause} The apply needs it."));
         }
         return;
     };
@@ -63,8 +63,8 @@ pub fn plan_disk_restore(
     let database =
         match found.and_then(|found| too_large(desired, found.size_bytes).map_or(Ok(found), Err)) {
             Ok(database) => database,
-            Err(Problem { cause, hint, .. }) => {
-                problems
+            Err(Diagnostic { cause, hint, .. }) => {
+                diagnostics
                     .error(place, summary, format!("{} Nothing was changed.", sentence(&cause)))
                     .hint(hint);
                 return;
@@ -78,13 +78,13 @@ pub fn plan_disk_restore(
         size(database.size_bytes),
         LOCKS,
     );
-    problems.warning(
+    diagnostics.warning(
         place,
         format!("Cluster {name} will be restored from {} on {label}", database.path),
         detail,
     );
     if desired.change.predecessor.is_none() {
-        problems.warning(
+        diagnostics.warning(
             Config::RESTORE,
             format!("Cluster {name} will get a new ID"),
             "The state does not have the lost cluster. Its clients need new certificates, and its \

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use formats::{etcd::quorum::Quorum, pki::role::Role};
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::{address, common::Common},
@@ -81,7 +81,11 @@ impl Leftover {
 
 /// Warns about leftovers that will be removed, or refuses if they may hold data. `answers.left` has
 /// the results of probing each host at [`Leftover::reach`].
-pub(crate) fn check_leftovers(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_leftovers(
+    view: &View,
+    state: &ClusterState<'_>,
+    diagnostics: &mut Diagnostics,
+) {
     let (desired, probes) = (state.desired, &view.answers.left);
     let left = &leftovers(state);
     let Some(first) = left.first() else { return };
@@ -104,7 +108,7 @@ pub(crate) fn check_leftovers(view: &View, state: &ClusterState<'_>, problems: &
             Some((why, manual_removal(desired, left, probes)))
         });
     if let Some((why, remedy)) = risk {
-        problems
+        diagnostics
             .error(
                 Common::NAME,
                 format!("An earlier creation of cluster {name} may hold data"),
@@ -116,7 +120,7 @@ pub(crate) fn check_leftovers(view: &View, state: &ClusterState<'_>, problems: &
             ));
         return;
     }
-    problems.warning(
+    diagnostics.warning(
         Common::NAME,
         format!("Leftovers of an earlier creation of cluster {name} will be removed first"),
         format!(

@@ -1,7 +1,7 @@
 //! Resuming an unfinished creation, possibly with a different configuration.
 
 use formats::pki::role::is_scope;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};
 
@@ -11,7 +11,7 @@ use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster:
 pub(crate) fn check_unfinished_create(
     state: &ClusterState<'_>,
     id: Option<&str>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let desired = state.desired;
     let started = state.nodes().find_map(|key| {
@@ -27,7 +27,7 @@ pub(crate) fn check_unfinished_create(
     let summary = format!("An unfinished creation of cluster {} used other settings", desired.name);
     let lacks_backup = manifest.origin.is_none() && state.restore_marks().is_empty();
     if desired.restore.is_some() && lacks_backup {
-        problems
+        diagnostics
             .error(
                 Config::RESTORE,
                 &summary,
@@ -57,7 +57,7 @@ pub(crate) fn check_unfinished_create(
         ),
     ] {
         if actual != configured {
-            problems
+            diagnostics
                 .error(
                     attribute,
                     &summary,
@@ -108,9 +108,13 @@ mod tests {
         let mut facts = observed(&configured);
         let id = configured.id.clone();
         change(&mut configured, &mut facts);
-        let mut problems = Problems::default();
-        check_unfinished_create(&ClusterState::new(&configured, &facts), Some(&id), &mut problems);
-        problems.0.iter().map(|problem| problem.path.dotted()).collect()
+        let mut diagnostics = Diagnostics::default();
+        check_unfinished_create(
+            &ClusterState::new(&configured, &facts),
+            Some(&id),
+            &mut diagnostics,
+        );
+        diagnostics.0.iter().map(|diagnostic| diagnostic.path.dotted()).collect()
     }
 
     #[test]

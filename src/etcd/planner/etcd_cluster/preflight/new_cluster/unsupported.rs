@@ -1,7 +1,7 @@
 //! Settings that are refused for a new cluster. An existing cluster that already has them only gets
 //! a warning, so that upgrading the provider does not break an unchanged configuration.
 
-use model::{Problems, Severity};
+use model::{Diagnostics, Severity};
 use semver::Version;
 
 use crate::{
@@ -21,13 +21,13 @@ use crate::{
 const FIRST_WITH_HOSTNAME_LIST: Version = Version::new(3, 5, 15);
 
 /// Reports unsupported settings as errors, or as warnings if `before` already has them.
-pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let (before, desired) = (view.before.as_ref(), &view.desired);
     let existing = before.map(faults).unwrap_or_default().0;
     let leaves_takeover =
         before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;
     if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {
-        problems
+        diagnostics
             .error(
                 Config::TAKE_OVER,
                 format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"),
@@ -47,12 +47,12 @@ pub(crate) fn check_settings(view: &View, _: &ClusterState<'_>, problems: &mut P
             && fault.path == Config::VERSION.into();
         fault.severity =
             if is_found || existing.contains(&fault) { Severity::Warning } else { Severity::Error };
-        problems.0.push(fault);
+        diagnostics.0.push(fault);
     }
 }
 
-fn faults(desired: &Desired) -> Problems {
-    let mut faults = Problems::default();
+fn faults(desired: &Desired) -> Diagnostics {
+    let mut faults = Diagnostics::default();
     desired.options.check_use(&mut faults);
     desired.options.check_patch(&desired.version, &mut faults);
     if desired.trust == Trust::Kept {
@@ -83,7 +83,7 @@ fn faults(desired: &Desired) -> Problems {
 
 /// Refuses an `auth-token` whose key files are missing or unreadable, because no member would
 /// start. `observed` must come from a probe that included these files.
-pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn check_token_files(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let desired = state.desired;
     for path in desired.options.token_files() {
         let can_read = |file: &FileFact| is_readable(file, &desired.user);
@@ -94,7 +94,7 @@ pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problem
         let without: Vec<String> =
             state.nodes().filter(lacks).map(|key| desired.label(key)).collect();
         if !without.is_empty() {
-            problems
+            diagnostics
                 .error(
                     OptionsConfig::EXTRA_OPTIONS.key("auth-token"),
                     format!("etcd cannot read {path} on {}", without.join(", ")),

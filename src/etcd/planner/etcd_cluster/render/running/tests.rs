@@ -1,5 +1,5 @@
 use expect_test::expect;
-use model::Problems;
+use model::Diagnostics;
 
 use super::*;
 use crate::{
@@ -129,8 +129,8 @@ fn an_edited_unit_does_not_change_the_user() {
 #[test]
 fn rejects_a_user_that_belongs_to_another_owner() {
     let errors = |user: &str| {
-        let mut problems = Problems::default();
-        crate::etcd_cluster::spec::validation::check_user(user, &mut problems);
+        let mut diagnostics = Diagnostics::default();
+        crate::etcd_cluster::spec::validation::check_user(user, &mut diagnostics);
         let mut configured = desired(3);
         user.clone_into(&mut configured.user);
         let mut facts = observed(&configured);
@@ -147,8 +147,8 @@ fn rejects_a_user_that_belongs_to_another_owner() {
         ]
         .map(|(name, account)| (name.to_owned(), account))
         .into();
-        check_user(&ClusterState::new(&configured, &facts), &mut problems);
-        let messages = problems.0.into_iter().map(|problem| problem.summary);
+        check_user(&ClusterState::new(&configured, &facts), &mut diagnostics);
+        let messages = diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary);
         messages.collect::<Vec<_>>().join("; ")
     };
     for good in ["etcd", "etcd-k8s", "ldap-user", "new", "_etcd"] {

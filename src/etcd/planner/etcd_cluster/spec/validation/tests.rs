@@ -1,5 +1,5 @@
 use super::*;
-use crate::etcd_cluster::fixture::{config, desired, key, problems, read};
+use crate::etcd_cluster::fixture::{config, desired, key, read, validate};
 
 /// The diagnostics (severity, attribute path, summary) for three nodes after a configuration
 /// change.
@@ -10,11 +10,11 @@ fn check(change: impl Fn(&mut Config)) -> Vec<String> {
 }
 
 fn reported(config: &Config) -> Vec<String> {
-    problems(config)
+    validate(config)
         .into_iter()
-        .map(|problem| {
-            let kind = if problem.is_error() { "error" } else { "warning" };
-            format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
+        .map(|diagnostic| {
+            let kind = if diagnostic.is_error() { "error" } else { "warning" };
+            format!("{kind} {}: {}", diagnostic.path.dotted(), diagnostic.summary)
         })
         .collect()
 }
@@ -62,7 +62,7 @@ fn counts_members() {
     ] {
         assert_eq!(reported(&config(members)), expected, "{members}");
     }
-    let detail = &problems(&config(4))[0].detail();
+    let detail = &validate(&config(4))[0].detail();
     assert!(detail.contains("4 members has a fault tolerance of 1, the same as a cluster of 3"));
 }
 
@@ -92,7 +92,7 @@ fn validates_the_version() {
         assert_eq!(version(bad), ["error version: Invalid version"], "{bad}");
         let mut config = config(3);
         config.version = bad.into();
-        let detail = &problems(&config)[0].detail();
+        let detail = &validate(&config)[0].detail();
         assert!(detail.ends_with(&format!("Use \"{meant}\".")), "{detail}");
     }
     for unknown in ["3.4.45", "3.8.0", "4.5.35", "2.3.8"] {
@@ -180,17 +180,18 @@ fn same_configuration_has_the_same_fingerprint() {
 
 #[test]
 fn a_named_admission_refuses_what_its_alias_only_warns_of() {
-    let refused_at =
-        |named: Option<&str>, verify_client_name: Option<bool>, admin_user: Option<&str>| {
-            let config = Config {
-                client_admission: named.into(),
-                verify_client_name: verify_client_name.into(),
-                admin_user: admin_user.into(),
-                http_gateway: true.into(),
-                ..config(3)
-            };
-            problems(&config).into_iter().map(|problem| problem.path.dotted()).collect::<String>()
+    let refused_at = |named: Option<&str>,
+                      verify_client_name: Option<bool>,
+                      admin_user: Option<&str>| {
+        let config = Config {
+            client_admission: named.into(),
+            verify_client_name: verify_client_name.into(),
+            admin_user: admin_user.into(),
+            http_gateway: true.into(),
+            ..config(3)
         };
+        validate(&config).into_iter().map(|diagnostic| diagnostic.path.dotted()).collect::<String>()
+    };
     assert_eq!(refused_at(Some("ca"), None, None), "");
     assert_eq!(refused_at(None, Some(false), Some("root")), "");
     assert_eq!(refused_at(Some("ca"), None, Some("root")), "client_admission");

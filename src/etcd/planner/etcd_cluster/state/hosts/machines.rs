@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::{Node, NodeConfig},
@@ -21,11 +21,15 @@ use crate::{
 
 /// Reports an error for each node whose host is the wrong machine. `before` has the last known
 /// machine IDs. A node without one may be on any machine.
-pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, problems: &mut Problems) {
+pub(crate) fn check_machines(
+    state: &ClusterState<'_>,
+    before: &Observed,
+    diagnostics: &mut Diagnostics,
+) {
     let desired = state.desired;
     for (key, why) in reasons(state, before) {
         if let Misplaced::Clone(other) = &why {
-            clone(state, (other, key), problems);
+            clone(state, (other, key), diagnostics);
             continue;
         }
         if matches!(NodeIdentity::of(key, &state.observed), NodeIdentity::Cloned(_))
@@ -42,10 +46,10 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, proble
                  with\n  {}\nand apply again. Nothing was changed.",
                 leave::command(&names::owner(&desired.name), &desired.id, state.as_observed(key))
             );
-            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), summary, detail);
+            diagnostics.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), summary, detail);
             continue;
         }
-        problems.error(
+        diagnostics.error(
             NodeConfig::path(key.as_str(), NodeConfig::HOST),
             format!("Host {} is not the machine of node \"{key}\"", desired.nodes[key].host),
             format!(
@@ -135,10 +139,10 @@ pub(crate) fn duplicate_machine<'a>(
 pub(crate) fn clone(
     state: &ClusterState<'_>,
     (one, other): (&NodeKey, &NodeKey),
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let host = |key: &NodeKey| state.desired.nodes[key].host.clone();
-    problems
+    diagnostics
         .error(
             NodeConfig::path(other.as_str(), NodeConfig::HOST),
             format!("Hosts {} and {} have the same machine id", host(one), host(other)),

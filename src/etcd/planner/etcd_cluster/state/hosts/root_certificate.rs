@@ -1,7 +1,7 @@
 //! The root certificate on a host. Its file is named after the CA, and two CAs can have the same
 //! name.
 
-use model::{Problem, Problems};
+use model::{Diagnostic, Diagnostics};
 
 use crate::{
     config::node::Node,
@@ -36,7 +36,7 @@ pub(crate) fn check_root(
     key: &NodeKey,
     node: &Node,
     host: &HostFacts,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let path = desired.issuer.root_path();
     let owner = host.files.get(&path).map_or("", |file| file.owner.as_str());
@@ -60,7 +60,7 @@ pub(crate) fn check_root(
              created yet"
         ),
     };
-    problems
+    diagnostics
         .error(
             Config::ISSUER,
             format!("{owner} on {} trusts another CA named {name}", node.host),
@@ -88,7 +88,7 @@ pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Opt
 /// The summary and detail to report if the CA has, or would be recreated with, a root that the
 /// members do not trust. This blocks changes but must not fail the plan, so that the cluster can
 /// still be destroyed.
-pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem> {
+pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Diagnostic> {
     let trusted = before.issuer.fingerprint.as_deref()?;
     let name = &configured.issuer.name;
     if before.issuer.name != *name || configured.issuer.fingerprint.as_deref() == Some(trusted) {
@@ -116,7 +116,7 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem
          backup, create a CA with a different name and set it as the `issuer` of the clusters. \
          They then rotate to the new CA while they keep serving."
     );
-    Some(Problem::error(summary, detail).at(Config::ISSUER).with_hint(hint))
+    Some(Diagnostic::error(summary, detail).at(Config::ISSUER).with_hint(hint))
 }
 
 /// The path of the roots that an apply has configured a member to trust for its peers.
@@ -146,7 +146,7 @@ mod tests {
         let reported = |fingerprint: Option<&str>| {
             let mut configured = before.clone();
             configured.issuer.fingerprint = fingerprint.map(str::to_owned);
-            reissued(&before, &configured).map(|problem| problem.summary)
+            reissued(&before, &configured).map(|diagnostic| diagnostic.summary)
         };
         assert_eq!(reported(before.issuer.fingerprint.as_deref()), None);
         assert_eq!(
@@ -157,14 +157,14 @@ mod tests {
             reported(None).as_deref(),
             Some("CA main would be recreated with a different root certificate")
         );
-        let mut problems = Problems::default();
+        let mut diagnostics = Diagnostics::default();
         let mut configured = before.clone();
         configured.issuer.fingerprint = Some("f00d".to_owned());
         crate::etcd_cluster::preflight::changes::combinations::refuse(
             &before,
             &configured,
-            &mut problems,
+            &mut diagnostics,
         );
-        assert_eq!(problems.0, [], "a destroy plans first");
+        assert_eq!(diagnostics.0, [], "a destroy plans first");
     }
 }

@@ -1,6 +1,6 @@
 //! Selects the member that receives membership requests.
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
@@ -10,12 +10,12 @@ pub fn healthy_peer<'a>(
     desired: &'a Desired,
     observed: &Observed,
     key: &NodeKey,
-) -> Result<&'a NodeKey, Problem> {
+) -> Result<&'a NodeKey, Diagnostic> {
     let others = desired.nodes.keys();
     let healthy = others.filter(|other| *other != key && observed.is_healthy(other));
     let other = healthy.min_by_key(|other| !observed.leads(other));
     other.ok_or_else(|| {
-        Problem::refusal(
+        Diagnostic::refusal(
             "no healthy member is available to change the member list",
             "bring a majority of the members back online first.",
         )
@@ -27,7 +27,7 @@ pub fn healthy_peer_or_self<'a>(
     desired: &'a Desired,
     observed: &Observed,
     key: &'a NodeKey,
-) -> Result<&'a NodeKey, Problem> {
+) -> Result<&'a NodeKey, Diagnostic> {
     let other = healthy_peer(desired, observed, key);
     other.or_else(|refusal| {
         let is_healthy = observed.is_healthy(key);

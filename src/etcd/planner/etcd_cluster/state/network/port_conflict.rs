@@ -3,7 +3,7 @@
 //!
 //! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::node::NODES,
@@ -53,14 +53,14 @@ pub(crate) fn refuse_enabled(
     state: &ClusterState<'_>,
     key: &NodeKey,
     except: Option<&str>,
-    problems: &mut Problems,
+    diagnostics: &mut Diagnostics,
 ) {
     let conflicts = state.host(key).into_iter().flat_map(|host| &host.port_conflicts);
     // The check of the ports reports services that listen.
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
         let (service, host) = (&conflict.service, &state.desired.nodes[key].host);
         if except != Some(service.as_str()) {
-            problems
+            diagnostics
                 .error(
                     NODES.key(key.as_str()),
                     format!("Another etcd on {host} is configured for the same ports"),
@@ -123,8 +123,8 @@ mod tests {
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
         *host_mut(&mut facts, "1") = bare(&desired, &key("1"));
         host_mut(&mut facts, "1").port_conflicts = conflict(None);
-        let mut problems = Problems::default();
-        admit(&ClusterState::new(&desired, &facts), None, &mut problems);
-        assert!(problems.has_errors());
+        let mut diagnostics = Diagnostics::default();
+        admit(&ClusterState::new(&desired, &facts), None, &mut diagnostics);
+        assert!(diagnostics.has_errors());
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     config::{address::host_port, node::Node},
@@ -149,11 +149,11 @@ pub(crate) fn blocked_ports(state: &ClusterState<'_>) -> Vec<String> {
 
 /// Warns before a cluster is created. This is not an error, because the same apply may open the
 /// port.
-pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+pub(crate) fn warn(state: &ClusterState<'_>, diagnostics: &mut Diagnostics) {
     let all: Vec<&NodeKey> = state.nodes().collect();
     let sentences = cut_off(state, &all);
     if !sentences.is_empty() {
-        problems
+        diagnostics
             .warning(
                 Config::PEER_PORT,
                 "Members will not reach each other",
@@ -194,10 +194,10 @@ mod tests {
         close("2", "10.0.1.13:2380");
         close("3", "10.0.1.12:2380");
         host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw);
-        let mut problems = Problems::default();
-        admit(&ClusterState::new(&desired, &facts), None, &mut problems);
-        let reported = problems.0.pop().expect("a warning");
-        assert!(problems.0.is_empty() && !reported.is_error());
+        let mut diagnostics = Diagnostics::default();
+        admit(&ClusterState::new(&desired, &facts), None, &mut diagnostics);
+        let reported = diagnostics.0.pop().expect("a warning");
+        assert!(diagnostics.0.is_empty() && !reported.is_error());
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
             Hint: Open TCP ports 2380 and 2379 between all hosts of the cluster, and 2379 to its clients. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp && ufw allow 2379/tcp` as root."#]].assert_eq(&reported.detail());

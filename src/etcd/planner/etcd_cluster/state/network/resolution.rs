@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use model::Problem;
+use model::Diagnostic;
 
 use crate::{
     config::node::NODES,
@@ -54,9 +54,10 @@ impl ClusterState<'_> {
     }
 
     /// Why the member of a node could not join or catch up.
-    pub fn unresolved_refusal(&self, key: &NodeKey) -> Option<Problem> {
+    pub fn unresolved_refusal(&self, key: &NodeKey) -> Option<Diagnostic> {
         let sentences = self.unresolved_names(Some(key));
-        (!sentences.is_empty()).then(|| Problem::refusal(sentences.join("; "), format!("{HINT}.")))
+        (!sentences.is_empty())
+            .then(|| Diagnostic::refusal(sentences.join("; "), format!("{HINT}.")))
     }
 }
 

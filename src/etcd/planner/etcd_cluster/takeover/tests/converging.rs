@@ -47,12 +47,12 @@ fn adopted_members_keep_running_until_converge_is_set() {
 fn other_changes_wait_until_members_have_converged() {
     let (before, observed) = adopted();
     let message = |next: &Desired| {
-        let mut problems = Problems::default();
-        run_check(check_change, Some(&before), next, &observed, &mut problems);
-        problems
+        let mut diagnostics = Diagnostics::default();
+        run_check(check_change, Some(&before), next, &observed, &mut diagnostics);
+        diagnostics
             .0
             .into_iter()
-            .map(|problem| problem.summary.clone() + &problem.detail())
+            .map(|diagnostic| diagnostic.summary.clone() + &diagnostic.detail())
             .collect::<String>()
     };
     assert_eq!(message(&requested(3)), "");
@@ -91,10 +91,10 @@ fn a_lost_copy_is_drift_also_after_converging() {
 
 /// The errors of a plan that converges adopted members.
 fn converge_errors(before: &Desired, desired: &Desired, observed: &Observed) -> String {
-    let mut problems = Problems::default();
-    run_check(check_change, Some(before), desired, observed, &mut problems);
-    let errors = problems.0.into_iter().filter(model::Problem::is_error);
-    errors.map(|problem| problem.detail()).collect()
+    let mut diagnostics = Diagnostics::default();
+    run_check(check_change, Some(before), desired, observed, &mut diagnostics);
+    let errors = diagnostics.0.into_iter().filter(model::Diagnostic::is_error);
+    errors.map(|diagnostic| diagnostic.detail()).collect()
 }
 
 #[test]

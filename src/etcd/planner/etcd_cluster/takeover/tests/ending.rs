@@ -105,10 +105,10 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
             known: facts.clone(),
             ..View::of(configured.succeeding(&kept), facts.clone())
         };
-        let problems = Update::assess_view(view).problems.0;
-        problems.iter().any(|problem| {
-            problem.is_error()
-                && problem.summary.starts_with("A lost certificate cannot be restored")
+        let diagnostics = Update::assess_view(view).diagnostics.0;
+        diagnostics.iter().any(|diagnostic| {
+            diagnostic.is_error()
+                && diagnostic.summary.starts_with("A lost certificate cannot be restored")
         })
     };
     assert!(!is_refused(requested(3), &facts), "the originals were not observed");

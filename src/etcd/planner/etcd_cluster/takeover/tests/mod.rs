@@ -3,7 +3,7 @@ mod ending;
 mod unsupported_members;
 
 use expect_test::{Expect, expect};
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
@@ -103,11 +103,11 @@ fn take(desired: &Desired, observed: &mut Observed, node: &str) {
 }
 
 fn diagnostics(desired: &Desired, observed: &Observed) -> String {
-    let mut problems = Problems::default();
-    run_check(check, None, desired, observed, &mut problems);
-    let diagnostics = problems.0.iter();
+    let mut found = Diagnostics::default();
+    run_check(check, None, desired, observed, &mut found);
+    let diagnostics = found.0.iter();
     let diagnostics =
-        diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()));
+        diagnostics.map(|diagnostic| format!("{}\n{}\n", diagnostic.summary, diagnostic.detail()));
     diagnostics.collect()
 }
 
@@ -350,9 +350,9 @@ fn reads_kubespray_environment_variables() {
 #[test]
 fn nothing_else_changes_while_certificates_are_kept() {
     let message = |prior: &Desired, configured: &Desired| {
-        let mut problems = Problems::default();
-        refuse(prior, configured, &mut problems);
-        let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
+        let mut found = Diagnostics::default();
+        refuse(prior, configured, &mut found);
+        let diagnostics = found.0.into_iter().map(|diagnostic| diagnostic.summary);
         diagnostics.collect::<Vec<_>>().join("; ")
     };
     let kept = requested(3);
@@ -432,11 +432,11 @@ fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
 
 #[test]
 fn kept_certificates_keep_their_user_and_names() {
-    let (mut other, mut problems) = (requested(3), Problems::default());
+    let (mut other, mut diagnostics) = (requested(3), Diagnostics::default());
     other.user = "other".to_owned();
     other.nodes.get_mut(&key("1")).expect("a node").advertise = "other.example".to_owned();
-    refuse(&requested(3), &other, &mut problems);
-    assert_eq!(problems.0.len(), 2, "{problems:?}");
+    refuse(&requested(3), &other, &mut diagnostics);
+    assert_eq!(diagnostics.0.len(), 2, "{diagnostics:?}");
 }
 
 #[test]
@@ -459,6 +459,6 @@ fn a_version_that_no_new_cluster_gets_is_a_warning() {
     let mut old = requested(3);
     old.version.patch = 9;
     let view = crate::lifecycle::on_hosts::View::of(old, Observed::default());
-    let problems = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
-    assert!(!problems.has_errors() && !problems.0.is_empty(), "{problems:?}");
+    let diagnostics = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
+    assert!(!diagnostics.has_errors() && !diagnostics.0.is_empty(), "{diagnostics:?}");
 }

@@ -53,7 +53,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
         (joining(), finished.clone()),
         (finished.clone(), plain),
     ];
-    let mut found = Problems::default();
+    let mut found = Diagnostics::default();
     for (before, desired) in changes {
         check_change(&before, &desired.succeeding(&before), &mut found);
     }
@@ -79,7 +79,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
 fn endpoints_must_be_distinct_urls_with_one_scheme() {
     let is_valid = |urls: &[&str]| {
         let endpoints = urls.iter().map(|url| (*url).to_owned());
-        problems(&Config { join_endpoints: endpoints.collect(), ..fixture::config(3) }).is_empty()
+        validate(&Config { join_endpoints: endpoints.collect(), ..fixture::config(3) }).is_empty()
     };
     assert!(is_valid(&["https://a.example:2379", "https://[fd00::1]:2379"]));
     for urls in [

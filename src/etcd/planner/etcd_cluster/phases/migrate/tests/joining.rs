@@ -114,15 +114,15 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
 
 #[test]
 fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
-    let names_command = |problems: Problems| {
-        problems.0.iter().any(|problem| problem.detail().contains("`etcdctl auth status`"))
+    let names_command = |diagnostics: Diagnostics| {
+        diagnostics.0.iter().any(|diagnostic| diagnostic.detail().contains("`etcdctl auth status`"))
     };
     let warns = |observed: &Observed| {
-        let mut problems = Problems::default();
-        warn(&ClusterState::new(&joining(), observed), &mut problems);
-        names_command(problems)
+        let mut diagnostics = Diagnostics::default();
+        warn(&ClusterState::new(&joining(), observed), &mut diagnostics);
+        names_command(diagnostics)
     };
-    let mut of_creation = Problems::default();
+    let mut of_creation = Diagnostics::default();
     run_check(check_creation, None, &joining(), &Observed::default(), &mut of_creation);
     assert!(names_command(of_creation));
     let mut observed = joined();

@@ -5,14 +5,14 @@ mod joining;
 mod removal;
 
 use expect_test::expect;
-use model::Problems;
+use model::Diagnostics;
 
 use crate::{
     etcd_cluster::{
         change::Desired,
         fixture::{
-            self, bare, half_created, host_mut, id, key, lose, lose_data, planned, problems, read,
-            relist, run_check, silence,
+            self, bare, half_created, host_mut, id, key, lose, lose_data, planned, read, relist,
+            run_check, silence, validate,
         },
         lint::lint,
         names,
@@ -111,7 +111,7 @@ fn stop_old(observed: &mut Observed, id: u64) {
     });
 }
 
-fn errors(problems: &Problems) -> Vec<&str> {
-    let errors = problems.0.iter().filter(|problem| problem.is_error());
-    errors.map(|problem| problem.summary.as_str()).collect()
+fn errors(diagnostics: &Diagnostics) -> Vec<&str> {
+    let errors = diagnostics.0.iter().filter(|diagnostic| diagnostic.is_error());
+    errors.map(|diagnostic| diagnostic.summary.as_str()).collect()
 }

@@ -34,14 +34,14 @@ fn the_confirmation_is_refused_until_all_nodes_have_joined() {
     lose_data(&joining(), &mut partly, "3");
     unlist(&mut by_hand, |id| id == OLD[0]);
     for observed in [prepared(true), partly, by_hand] {
-        let mut found = Problems::default();
+        let mut found = Diagnostics::default();
         warn(&ClusterState::new(&joining(), &observed), &mut found);
         assert!(found.0[0].summary.ends_with("nodes to join"), "{found:?}");
         check_confirmation(&ClusterState::new(&cutover(), &observed), &mut found);
         assert!(found.has_errors());
         assert!(!planned(&cutover(), &observed).contains("remove old member"));
     }
-    let mut found = Problems::default();
+    let mut found = Diagnostics::default();
     check_confirmation(&ClusterState::new(&cutover(), &joined()), &mut found);
     let other = cutover().with(|next| next.migration.endpoints.truncate(2));
     check_change(&joining(), &other, &mut found);

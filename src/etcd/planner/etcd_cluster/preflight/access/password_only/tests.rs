@@ -65,9 +65,9 @@ fn disabled(mut facts: Observed) -> Observed {
 }
 
 fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> String {
-    let mut problems = Problems::default();
-    run_check(check, before, desired, facts, &mut problems);
-    problems.0.into_iter().map(|found| found.detail()).collect()
+    let mut diagnostics = Diagnostics::default();
+    run_check(check, before, desired, facts, &mut diagnostics);
+    diagnostics.0.into_iter().map(|found| found.detail()).collect()
 }
 
 #[test]
@@ -77,8 +77,8 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
         config.password_only_clients = true.into();
         config.admin_user = "root".into();
         change(&mut config);
-        let found = fixture::problems(&config).into_iter();
-        let found = found.filter(Problem::is_error);
+        let found = fixture::validate(&config).into_iter();
+        let found = found.filter(Diagnostic::is_error);
         found.map(|found| found.summary).collect::<String>()
     };
     let with = |name: &str, value: &str| {

@@ -1,4 +1,4 @@
-use model::Problem;
+use model::Diagnostic;
 
 use super::*;
 use crate::{
@@ -14,18 +14,18 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     let prior = desired(3);
     let mut configured = prior.clone();
     change(&mut configured);
-    let mut problems = Problems::default();
-    refuse(&prior, &configured, &mut problems);
+    let mut diagnostics = Diagnostics::default();
+    refuse(&prior, &configured, &mut diagnostics);
     readdress::refuse_other_members(
         &prior,
         &ClusterState::new(&configured, &observed(&prior)),
-        &mut problems,
+        &mut diagnostics,
     );
-    let line = |problem: Problem| {
-        let kind = if problem.is_error() { "" } else { "warning " };
-        format!("{kind}{}: {}", problem.path.dotted(), problem.summary)
+    let line = |diagnostic: Diagnostic| {
+        let kind = if diagnostic.is_error() { "" } else { "warning " };
+        format!("{kind}{}: {}", diagnostic.path.dotted(), diagnostic.summary)
     };
-    problems.0.into_iter().map(line).collect()
+    diagnostics.0.into_iter().map(line).collect()
 }
 
 fn node(desired: &mut Desired) -> &mut Node {

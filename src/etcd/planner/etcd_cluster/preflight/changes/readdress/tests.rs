@@ -244,8 +244,11 @@ fn refuses_ports_in_use_and_missing_addresses() {
         edit_facts(&mut observed);
         let mut view = View::of(configured, observed);
         view.before = Some(before);
-        let problems = preflight::check(Stage::Change, &view).0.into_iter();
-        problems.filter(model::Problem::is_error).map(|problem| problem.summary).collect::<Vec<_>>()
+        let found = preflight::check(Stage::Change, &view).0.into_iter();
+        found
+            .filter(model::Diagnostic::is_error)
+            .map(|diagnostic| diagnostic.summary)
+            .collect::<Vec<_>>()
     };
     assert_eq!(diagnostics(&other_ports, &|_| {}), [""; 0]);
     let taken = |observed: &mut Observed| {
@@ -339,9 +342,9 @@ fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
         desired.nodes.get_mut(&key("3")).expect("a node").address = [10, 0, 2, 13].into();
     });
     let is_refused = |observed: &Observed| {
-        let mut problems = Problems::default();
-        refuse_duplicates(&ClusterState::new(&desired, observed), &mut problems);
-        problems.has_errors()
+        let mut diagnostics = Diagnostics::default();
+        refuse_duplicates(&ClusterState::new(&desired, observed), &mut diagnostics);
+        diagnostics.has_errors()
     };
     host_mut(&mut observed, "1").dials.insert("10.0.1.13:2380".to_owned(), Dial::Accepted);
     assert!(!is_refused(&observed), "the machine still has that address");

@@ -1,4 +1,4 @@
-use model::Problem;
+use model::Diagnostic;
 
 use super::*;
 use crate::{
@@ -15,13 +15,13 @@ use crate::{
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
-    let mut problems = Problems::default();
-    admit(&ClusterState::new(&desired(3), observed), id, &mut problems);
-    let line = |problem: Problem| {
-        let kind = if problem.is_error() { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
+    let mut diagnostics = Diagnostics::default();
+    admit(&ClusterState::new(&desired(3), observed), id, &mut diagnostics);
+    let line = |diagnostic: Diagnostic| {
+        let kind = if diagnostic.is_error() { "error" } else { "warning" };
+        format!("{kind} {}: {}", diagnostic.path.dotted(), diagnostic.summary)
     };
-    problems.0.into_iter().map(line).collect()
+    diagnostics.0.into_iter().map(line).collect()
 }
 
 fn bare_hosts() -> Observed {
@@ -120,9 +120,9 @@ fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     let mut observed = bare_hosts();
     let claimed = PortFact { claimed_by: "etcd_cluster/one".to_owned(), ..PortFact::default() };
     host_mut(&mut observed, "2").ports.insert(2379, claimed);
-    let mut problems = Problems::default();
-    admit(&ClusterState::new(&desired(3), &observed), None, &mut problems);
-    let detail = &problems.0.first().expect("an error").detail();
+    let mut diagnostics = Diagnostics::default();
+    admit(&ClusterState::new(&desired(3), &observed), None, &mut diagnostics);
+    let detail = &diagnostics.0.first().expect("an error").detail();
     let hint = "`tofu import etcd_cluster.old one@10.0.1.12`, and destroy it";
     assert!(detail.contains(hint), "{detail}");
 }
@@ -138,9 +138,9 @@ fn refuses_a_name_registered_to_another_cluster() {
             host: "10.0.1.10".to_owned(),
             survivors: Vec::new(),
         };
-        let mut problems = Problems::default();
-        check_name(&ClusterState::new(&desired, observed), id, &registered, &mut problems);
-        problems.has_errors()
+        let mut diagnostics = Diagnostics::default();
+        check_name(&ClusterState::new(&desired, observed), id, &registered, &mut diagnostics);
+        diagnostics.has_errors()
     };
     assert!(refused(&bare_hosts(), None, "another"));
     assert!(refused(&bare_hosts(), Some("unfinished"), "another"));
@@ -164,13 +164,13 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
         ..PortFact::default()
     };
     host.ports.insert(2379, listening);
-    let mut problems = Problems::default();
-    admit(&ClusterState::new(&desired(3), &observed), None, &mut problems);
-    let [problem] = problems.0.as_slice() else {
-        panic!("{problems:?}");
+    let mut diagnostics = Diagnostics::default();
+    admit(&ClusterState::new(&desired(3), &observed), None, &mut diagnostics);
+    let [diagnostic] = diagnostics.0.as_slice() else {
+        panic!("{diagnostics:?}");
     };
-    assert!(problem.detail().contains("ledger.json"), "{problem:?}");
-    assert!(!problem.detail().contains("move it aside"), "{problem:?}");
+    assert!(diagnostic.detail().contains("ledger.json"), "{diagnostic:?}");
+    assert!(!diagnostic.detail().contains("move it aside"), "{diagnostic:?}");
 }
 
 #[test]
@@ -225,10 +225,10 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
     later.issuer.fingerprint = None;
     let mut observed = bare_hosts();
     other_root(host_mut(&mut observed, "2"));
-    let mut problems = Problems::default();
-    admit(&ClusterState::new(&later, &observed), None, &mut problems);
-    assert_eq!(problems.0.len(), 1);
-    assert!(problems.0[0].detail().contains("has not been created yet"));
+    let mut diagnostics = Diagnostics::default();
+    admit(&ClusterState::new(&later, &observed), None, &mut diagnostics);
+    assert_eq!(diagnostics.0.len(), 1);
+    assert!(diagnostics.0[0].detail().contains("has not been created yet"));
     // The helper decides about files from an earlier attempt at this creation.
     let owner = |host: &mut HostFacts| {
         other_root(host);
@@ -256,11 +256,12 @@ fn finished_cluster_must_be_imported_and_unfinished_one_resumes() {
     // One error covers all hosts, and the cluster's own ports are not reported.
     let summary = "error name: Cluster k8s already exists on 10.0.1.11, 10.0.1.12, 10.0.1.13";
     assert_eq!(exists, [summary]);
-    let mut problems = Problems::default();
-    admit(&ClusterState::new(&desired, &observed), None, &mut problems);
-    let names_import =
-        |problem: &Problem| problem.detail().contains("id = \"k8s@10.0.1.11,10.0.1.12,10.0.1.13\"");
-    assert!(problems.0.iter().any(names_import));
+    let mut diagnostics = Diagnostics::default();
+    admit(&ClusterState::new(&desired, &observed), None, &mut diagnostics);
+    let names_import = |diagnostic: &Diagnostic| {
+        diagnostic.detail().contains("id = \"k8s@10.0.1.11,10.0.1.12,10.0.1.13\"")
+    };
+    assert!(diagnostics.0.iter().any(names_import));
 }
 
 #[test]
@@ -276,14 +277,14 @@ fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
     };
     // Resuming an unfinished creation does not hide them either.
     for id in [None, Some(desired.id.as_str())] {
-        let mut problems = Problems::default();
-        admit(&ClusterState::new(&desired, &left_on(&["3"])), id, &mut problems);
-        let [problem] = problems.0.as_slice() else {
-            panic!("{problems:?}");
+        let mut diagnostics = Diagnostics::default();
+        admit(&ClusterState::new(&desired, &left_on(&["3"])), id, &mut diagnostics);
+        let [diagnostic] = diagnostics.0.as_slice() else {
+            panic!("{diagnostics:?}");
         };
-        assert_eq!(problem.summary, "Leftovers of a deleted cluster k8s are on 10.0.1.13");
+        assert_eq!(diagnostic.summary, "Leftovers of a deleted cluster k8s are on 10.0.1.13");
         let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
-        assert!(problem.detail().ends_with(&command), "{}", problem.detail());
+        assert!(diagnostic.detail().ends_with(&command), "{}", diagnostic.detail());
     }
     // Two of three members may be a live cluster.
     let exists = ["error name: Cluster k8s already exists on 10.0.1.12, 10.0.1.13"];

@@ -63,13 +63,13 @@ fn reported_with(
     });
     let mut view = View::of(desired.clone(), observed.clone());
     view.answers.left = probes.collect();
-    let mut problems = Problems::default();
-    check_leftovers(&view, &ClusterState::new(desired, observed), &mut problems);
-    let line = |problem: model::Problem| {
-        let kind = if problem.is_error() { "error" } else { "warning" };
-        format!("{kind}: {} {}", problem.summary, problem.detail())
+    let mut diagnostics = Diagnostics::default();
+    check_leftovers(&view, &ClusterState::new(desired, observed), &mut diagnostics);
+    let line = |diagnostic: model::Diagnostic| {
+        let kind = if diagnostic.is_error() { "error" } else { "warning" };
+        format!("{kind}: {} {}", diagnostic.summary, diagnostic.detail())
     };
-    let lines: Vec<String> = problems.0.into_iter().map(line).collect();
+    let lines: Vec<String> = diagnostics.0.into_iter().map(line).collect();
     lines.join("\n")
 }
 
@@ -142,9 +142,9 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");
-    let mut problems = Problems::default();
-    run_check(check_leftovers, None, &moved, &observed, &mut problems);
-    assert!(problems.has_errors(), "no member was queried");
+    let mut diagnostics = Diagnostics::default();
+    run_check(check_leftovers, None, &moved, &observed, &mut diagnostics);
+    assert!(diagnostics.has_errors(), "no member was queried");
 }
 
 #[test]

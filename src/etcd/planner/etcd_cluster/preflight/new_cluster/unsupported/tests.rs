@@ -1,4 +1,4 @@
-use model::Problem;
+use model::Diagnostic;
 
 use super::*;
 use crate::{
@@ -20,22 +20,22 @@ fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
     })
 }
 
-fn reported(problem: &Problem) -> String {
-    let kind = if problem.is_error() { "error" } else { "warning" };
-    format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
+fn reported(diagnostic: &Diagnostic) -> String {
+    let kind = if diagnostic.is_error() { "error" } else { "warning" };
+    format!("{kind} {}: {}", diagnostic.path.dotted(), diagnostic.summary)
 }
 
 /// The diagnostics for a new cluster. Also asserts that an existing cluster gets the same ones as
 /// warnings.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     let configured = with(version, extra);
-    let mut new = Problems::default();
+    let mut new = Diagnostics::default();
     run_check(check_settings, None, &configured, &Observed::default(), &mut new);
-    assert!(new.0.iter().all(Problem::is_error), "{new:?}");
-    let mut changed = Problems::default();
+    assert!(new.0.iter().all(Diagnostic::is_error), "{new:?}");
+    let mut changed = Diagnostics::default();
     run_check(check_settings, Some(&desired(3)), &configured, &Observed::default(), &mut changed);
     assert_eq!(new.0, changed.0);
-    let mut standing = Problems::default();
+    let mut standing = Diagnostics::default();
     run_check(check_settings, Some(&configured), &configured, &Observed::default(), &mut standing);
     assert_eq!(standing.0.len(), new.0.len());
     assert!(!standing.has_errors(), "{standing:?}");
@@ -128,9 +128,9 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
         files.insert("/etc/jwt.pem".to_owned(), file);
     }
     let check = |facts: &Observed| {
-        let mut problems = Problems::default();
-        check_token_files(&ClusterState::new(&desired, facts), &mut problems);
-        problems.0.iter().map(reported).collect::<Vec<_>>()
+        let mut diagnostics = Diagnostics::default();
+        check_token_files(&ClusterState::new(&desired, facts), &mut diagnostics);
+        diagnostics.0.iter().map(reported).collect::<Vec<_>>()
     };
     assert_eq!(
         check(&facts),
@@ -147,12 +147,12 @@ fn take_over_stays_until_members_can_read_allowed_hostname() {
     let is_refused = |version: &str| {
         let desired = with(version, &[]);
         let before = desired.with(|next| next.trust = Trust::Kept);
-        let mut unchanged = Problems::default();
+        let mut unchanged = Diagnostics::default();
         run_check(check_settings, Some(&before), &before, &Observed::default(), &mut unchanged);
         assert!(!unchanged.has_errors(), "{unchanged:?}");
-        let mut problems = Problems::default();
-        run_check(check_settings, Some(&before), &desired, &Observed::default(), &mut problems);
-        problems.has_errors()
+        let mut diagnostics = Diagnostics::default();
+        run_check(check_settings, Some(&before), &desired, &Observed::default(), &mut diagnostics);
+        diagnostics.has_errors()
     };
     assert_eq!(["3.5.13", "3.5.14", "3.5.15"].map(is_refused), [true, true, false]);
 }

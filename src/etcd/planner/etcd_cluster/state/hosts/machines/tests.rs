@@ -15,13 +15,13 @@ fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
     let before = observed(&desired);
     let mut now = before.clone();
     change(&desired, &mut now);
-    let mut problems = Problems::default();
-    check_machines(&ClusterState::new(&desired, &now), &before, &mut problems);
-    let line = |problem: model::Problem| {
-        assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
-        format!("{}: {}", problem.path.dotted(), problem.detail())
+    let mut diagnostics = Diagnostics::default();
+    check_machines(&ClusterState::new(&desired, &now), &before, &mut diagnostics);
+    let line = |diagnostic: model::Diagnostic| {
+        assert!(diagnostic.is_error() && diagnostic.detail().ends_with("Nothing was changed."));
+        format!("{}: {}", diagnostic.path.dotted(), diagnostic.detail())
     };
-    problems.0.into_iter().map(line).collect()
+    diagnostics.0.into_iter().map(line).collect()
 }
 
 #[test]
@@ -93,14 +93,14 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     let desired = desired(3);
     let mut facts = observed(&desired);
     cloned(&desired, &mut facts);
-    let mut problems = Problems::default();
-    check_machines(&ClusterState::new(&desired, &facts), &observed(&desired), &mut problems);
-    let reported = problems.0.pop().expect("a problem");
+    let mut diagnostics = Diagnostics::default();
+    check_machines(&ClusterState::new(&desired, &facts), &observed(&desired), &mut diagnostics);
+    let reported = diagnostics.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
         The hosts are clones of one disk: /etc/machine-id is machine-2 on both. systemd, DHCP and this provider identify machines by this ID. Nothing was changed.
         Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13. Only one clone may keep the ID."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail()));
-    assert_eq!(problems.0, []);
+    assert_eq!(diagnostics.0, []);
     expect_test::expect![[r#"
         blocked: node 3 (10.0.1.13) is on the wrong machine: it is a clone of the machine of node "2", with the same /etc/machine-id
     "#]].assert_eq(&planned(&desired, &facts));
@@ -131,9 +131,9 @@ fn remembers_the_machine_of_an_unreachable_host() {
     let mut other = known.clone();
     host_mut(&mut other, "2").machine_id = "machine-9".to_owned();
     host_mut(&mut other, "2").owner = None;
-    let mut problems = Problems::default();
-    check_machines(&ClusterState::new(&desired, &other), &stored, &mut problems);
-    assert_eq!(problems.0.len(), 1, "{problems:?}");
+    let mut diagnostics = Diagnostics::default();
+    check_machines(&ClusterState::new(&desired, &other), &stored, &mut diagnostics);
+    assert_eq!(diagnostics.0.len(), 1, "{diagnostics:?}");
     // A refresh that observes the host accepts it as the node's machine.
     let facts = other.clone().remembering(&stored);
     assert_eq!(facts.machine(&key("2")), Some("machine-9"));
@@ -160,9 +160,9 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
     let desired = desired(3);
     let mut facts = observed(&desired);
     change(&desired, &mut facts);
-    let mut problems = Problems::default();
-    check_machines(&ClusterState::new(&desired, &facts), &facts.clone(), &mut problems);
-    assert!(problems.0.is_empty(), "{problems:?}");
+    let mut diagnostics = Diagnostics::default();
+    check_machines(&ClusterState::new(&desired, &facts), &facts.clone(), &mut diagnostics);
+    assert!(diagnostics.0.is_empty(), "{diagnostics:?}");
     let steps = plan(&desired, &facts).sentences();
     assert!(steps.contains(&"start node 2".to_owned()), "{steps:?}");
 }
@@ -171,10 +171,10 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
 fn explains_how_to_clear_the_files_of_a_reverted_node() {
     let is_reported = |other: &str| {
         let (configured, before) = (desired(4), observed(&desired(3)));
-        let (mut now, mut problems) = (observed(&configured), Problems::default());
+        let (mut now, mut diagnostics) = (observed(&configured), Diagnostics::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
-        check_machines(&ClusterState::new(&configured, &now), &before, &mut problems);
-        problems.0[0].detail().contains("leave etcd_cluster/k8s")
+        check_machines(&ClusterState::new(&configured, &now), &before, &mut diagnostics);
+        diagnostics.0[0].detail().contains("leave etcd_cluster/k8s")
     };
     assert!(is_reported("5"));
     assert!(!is_reported("3"), "that is the host of a member");

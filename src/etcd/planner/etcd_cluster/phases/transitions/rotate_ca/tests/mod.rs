@@ -2,7 +2,7 @@ mod damaged_members;
 
 use expect_test::expect;
 use formats::pki::role::Role;
-use model::Problems;
+use model::Diagnostics;
 
 use super::*;
 use crate::{
@@ -108,9 +108,9 @@ fn announced(desired: &Desired, observed: &Observed) -> String {
 
 /// The warnings of a plan, abbreviated.
 fn warned(desired: &Desired, observed: &Observed) -> Vec<String> {
-    let mut problems = Problems::default();
-    warn(&ClusterState::new(desired, observed), &mut problems);
-    problems.0.into_iter().map(|problem| problem.summary).collect()
+    let mut diagnostics = Diagnostics::default();
+    warn(&ClusterState::new(desired, observed), &mut diagnostics);
+    diagnostics.0.into_iter().map(|diagnostic| diagnostic.summary).collect()
 }
 
 /// Expires all certificates of a member, so that it rejects every connection.
@@ -305,9 +305,9 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
     before.trusted_roots.0.insert("f00d".to_owned(), "root".to_owned());
     configured.trusted_roots = before.trusted_roots.clone();
     let is_refused = |facts: &Observed| {
-        let mut problems = Problems::default();
-        run_check(check_roots, None, &configured, facts, &mut problems);
-        problems.has_errors()
+        let mut diagnostics = Diagnostics::default();
+        run_check(check_roots, None, &configured, facts, &mut diagnostics);
+        diagnostics.has_errors()
     };
     assert!(is_refused(&observed(&desired(3))), "they trust one root");
     let facts = observed(&before);
@@ -318,9 +318,9 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
         "{steps}"
     );
 
-    let mut problems = Problems::default();
-    before.trusted_roots.check(&before.issuer, &mut problems);
-    assert!(problems.has_errors(), "the root of main is not among them");
+    let mut diagnostics = Diagnostics::default();
+    before.trusted_roots.check(&before.issuer, &mut diagnostics);
+    assert!(diagnostics.has_errors(), "the root of main is not among them");
 }
 
 #[test]
@@ -328,10 +328,10 @@ fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     let (mut before, mut configured) = (desired(3), moving());
     before.trusted_roots.0.insert("beef".to_owned(), "root".to_owned());
     configured.change.has_new_roots = true;
-    let (mut facts, mut problems) = (observed(&before), Problems::default());
+    let (mut facts, mut diagnostics) = (observed(&before), Diagnostics::default());
     lose(&mut facts, "3");
-    run_check(check_roots, None, &configured, &facts, &mut problems);
-    assert_eq!(problems.0, []);
+    run_check(check_roots, None, &configured, &facts, &mut diagnostics);
+    assert_eq!(diagnostics.0, []);
     assert_eq!(
         configurations(&ClusterState::new(&configured, &facts))[0].verification_path(),
         "/etc/etcd/ssl/main-next-roots.crt"

@@ -2,11 +2,11 @@
 
 use crate::path::{AttributeName, Path};
 
-/// An error or a warning. Whatever reaches a user is one; the plugin turns it into a diagnostic.
+/// An error or a warning, as Terraform shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct Diagnostic {
     pub severity: Severity,
-    /// [`Path::NONE`] if the problem does not belong to one attribute.
+    /// [`Path::NONE`] if the diagnostic does not belong to one attribute.
     pub path: Path,
     /// What failed, in one line.
     pub summary: String,
@@ -14,7 +14,7 @@ pub struct Problem {
     pub cause: String,
     /// What to do next; may be empty.
     pub hint: String,
-    /// See [`Problems::error_if_new`].
+    /// See [`Diagnostics::error_if_new`].
     pub is_error_if_new: bool,
 }
 
@@ -24,12 +24,12 @@ pub enum Severity {
     Warning,
 }
 
-/// The problems of one operation, in the order in which they were found. Validation does not stop
+/// The diagnostics of one operation, in the order in which they were found. Validation does not stop
 /// at the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Problems(pub Vec<Problem>);
+pub struct Diagnostics(pub Vec<Diagnostic>);
 
-impl Problem {
+impl Diagnostic {
     pub fn error(summary: impl Into<String>, cause: impl Into<String>) -> Self {
         Self {
             severity: Severity::Error,
@@ -51,7 +51,7 @@ impl Problem {
         Self::error("", cause).with_hint(hint)
     }
 
-    /// Points the problem at an attribute.
+    /// Points the diagnostic at an attribute.
     #[must_use]
     pub fn at(mut self, path: impl Into<Path>) -> Self {
         self.path = path.into();
@@ -88,13 +88,13 @@ impl Problem {
     }
 }
 
-impl Problems {
+impl Diagnostics {
     pub fn new() -> Self {
         Self::default()
     }
 
-    pub fn push(&mut self, problem: Problem) -> &mut Problem {
-        self.0.push_mut(problem)
+    pub fn push(&mut self, diagnostic: Diagnostic) -> &mut Diagnostic {
+        self.0.push_mut(diagnostic)
     }
 
     /// Adds an error, and returns it for a [hint](Problem::hint).
@@ -103,8 +103,8 @@ impl Problems {
         path: impl Into<Path>,
         summary: impl Into<String>,
         cause: impl Into<String>,
-    ) -> &mut Problem {
-        self.push(Problem::error(summary, cause).at(path))
+    ) -> &mut Diagnostic {
+        self.push(Diagnostic::error(summary, cause).at(path))
     }
 
     /// Adds a warning, and returns it for a [hint](Problem::hint).
@@ -113,8 +113,8 @@ impl Problems {
         path: impl Into<Path>,
         summary: impl Into<String>,
         cause: impl Into<String>,
-    ) -> &mut Problem {
-        self.push(Problem::warning(summary, cause).at(path))
+    ) -> &mut Diagnostic {
+        self.push(Diagnostic::warning(summary, cause).at(path))
     }
 
     /// Reports a wrong value that an earlier release accepted. It is a warning, which
@@ -131,9 +131,9 @@ impl Problems {
     /// Like [`Self::errors`], with those of [`Self::error_if_new`] that `before` does not have.
     #[must_use]
     pub fn errors_since(mut self, before: &Self) -> Self {
-        for problem in &mut self.0 {
-            if problem.is_error_if_new && !before.0.contains(problem) {
-                problem.severity = Severity::Error;
+        for diagnostic in &mut self.0 {
+            if diagnostic.is_error_if_new && !before.0.contains(diagnostic) {
+                diagnostic.severity = Severity::Error;
             }
         }
         self.errors()
@@ -158,47 +158,45 @@ impl Problems {
         self.0.extend(other.0);
     }
 
-    /// Adds the problems of a nested block, prefixing their paths with `block`.
+    /// Adds the diagnostics of a nested block, prefixing their paths with `block`.
     pub fn extend_in(&mut self, block: impl Into<Path>, found: Self) {
         let block = block.into();
-        self.0.extend(
-            found
-                .0
-                .into_iter()
-                .map(|problem| Problem { path: block.clone().member(problem.path), ..problem }),
-        );
+        self.0.extend(found.0.into_iter().map(|diagnostic| Diagnostic {
+            path: block.clone().member(diagnostic.path),
+            ..diagnostic
+        }));
     }
 
-    /// Drops the problems at these attributes, which have already been reported in another way.
+    /// Drops the diagnostics at these attributes, which have already been reported in another way.
     pub fn leave_out(&mut self, attributes: &[AttributeName]) {
         let is_reported = |path: &Path| attributes.iter().any(|name| path.is_in(*name));
-        self.0.retain(|problem| !is_reported(&problem.path));
+        self.0.retain(|diagnostic| !is_reported(&diagnostic.path));
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Problem> {
+    pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
         self.0.iter()
     }
 
     pub fn has_errors(&self) -> bool {
-        self.iter().any(Problem::is_error)
+        self.iter().any(Diagnostic::is_error)
     }
 
     /// Drops the warnings, for example because validation has already reported them.
     #[must_use]
     pub fn errors(mut self) -> Self {
-        self.0.retain(Problem::is_error);
+        self.0.retain(Diagnostic::is_error);
         self
     }
 
     pub fn set_severity(&mut self, severity: Severity) {
-        for problem in &mut self.0 {
-            problem.severity = severity;
+        for diagnostic in &mut self.0 {
+            diagnostic.severity = severity;
         }
     }
 }
 
-impl From<Problem> for Problems {
-    fn from(problem: Problem) -> Self {
-        Self(vec![problem])
+impl From<Diagnostic> for Diagnostics {
+    fn from(diagnostic: Diagnostic) -> Self {
+        Self(vec![diagnostic])
     }
 }
